@@ -32,7 +32,9 @@ from pledger.drafts.cells import clean
 from pledger.drafts.names import is_called
 from pledger.drafts.rows import SECOND_NUMBER, Row
 from pledger.i18n import family_languages, say, translated
+from pledger.imports.questions import YES
 from pledger.spoken import spoken
+from pledger.workspace.importing.questions import return_choices
 from pledger.workspace.model.pupil import (
     Pupil,
     by_number,
@@ -86,7 +88,8 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     session = yield say("Contacting the server")
     cells = {name: text for name, text in (typed | {"class_level": level}).items() if text}
     row = Row(file="", number=0, cells=cells, cell="1")
-    enrolment = read_enrolment(session, [row], notice, {"1": True} if request.text("is_another") else {})
+    answer = request.text("same_as") or (YES if request.text("is_another") else "")
+    enrolment = read_enrolment(session, [row], notice, {"1": answer == YES or answer} if answer else {})
     [child] = enrolment.children
     if child.is_open:
         return _new_pupil_form(office, request, child=child)
@@ -108,6 +111,7 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
             (spoken("label", "entry_type"), "", word(child.row.cells["entry_type"], "entry_type")),
         ]
     rows.append((say("Number"), "", " · ".join(child.pupil.numbers)))
+    rows += [(say("Attended before"), "", child.text)] if child.same_as else []
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
     return propose(office, session, shown, plan.records, sign, rows=rows)
 
@@ -169,6 +173,7 @@ def _new_pupil_form(
         notice=last_notice(view),
         is_model=bool(request.text("is_model")),
         child=child,
+        returns=return_choices(child.old_ids) if child else {},
         fault=fault,
         status=422 if fault else 200,
     )

@@ -320,6 +320,13 @@ def _propose_newcomers(
     if not all(row.cells["entry_type"] for row in rows):
         return refuse(say("Choose where the new children come from."))
     enrolment = read_enrolment(session, rows, notice, {row.address: True for row in rows})
+    if names_of_leavers := [child.pupil.name for child in enrolment.children if child.leavers]:
+        advice = say(
+            "Former pupils have these names too: {names}. First enrol each of them with “Add a pupil”, with "
+            "the number and class from the list. That page asks whether it is the same person.",
+            some_of(names_of_leavers),
+        )
+        return refuse(advice)
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:
         names: Mapping[str, str] = {row.cell: row.cells["name"] for row in rows}

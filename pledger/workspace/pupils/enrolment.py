@@ -3,7 +3,8 @@
 A known local id is accepted only with the same name. A child in the class register is never enrolled a second
 time. If a child has left and is in the list again, the child has come back and gets a new portfolio. If a
 child has the same name as a known pupil, both may be one child. In the last two cases only a person can
-decide, so the child is enrolled only after a confirmation.
+decide, so the child is enrolled only after a confirmation. If that pupil has left, the person can also say
+that she has come back under a new number, which links her two stays (`pledger.workspace.pupils.stays`).
 
 The first day and the way of entry are signed as the row has them. A row that lacks them has a problem. So has
 a day before this school year, because the record would put today's class into an earlier year. In a ledger
@@ -51,6 +52,7 @@ from pledger.workspace.model.pupil import (
     second_number_fault,
     stage_of,
 )
+from pledger.workspace.pupils.stays import separate_stay, store_return
 from pledger.workspace.recording.checks import earlier_year_fault
 from pledger.workspace.recording.plan import ListPlan, record_plan
 from pledger.workspace.recording.submit import SubmitResult, typed_draft
@@ -107,11 +109,20 @@ class ListedChild:
     """Whether a person still has to decide if the child will be enrolled."""
     is_numbered: bool = False
     """Whether the child is enrolled already, and gets a second number from the list."""
+    leavers: Sequence[Pupil] = ()
+    """The former pupils of this name. The child may be one of them, under a new number."""
+    same_as: Pupil | None = None
+    """The former pupil who is this child, as a person has said."""
+
+    @property
+    def old_ids(self) -> tuple[str, ...]:
+        """The local ids of the `leavers`."""
+        return tuple(leaver.local_id for leaver in self.leavers)
 
     @property
     def has_tick(self) -> bool:
-        """Whether a person can choose if the child will be enrolled."""
-        return self.state in ("new", "back", "namesake")
+        """Whether a tick can say if the child will be enrolled. It cannot say which leaver she is."""
+        return self.state in ("new", "back", "namesake") and not (self.is_open and self.leavers)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -144,8 +155,9 @@ class Enrolment:
 
     @property
     def numbered(self) -> list[Pupil]:
-        """The enrolled pupils who get a second number. `record_enrolment` stores it, even with no record."""
-        return [child.pupil for child in self.children if child.is_numbered]
+        """The known pupils whose second number changes. `record_enrolment` stores it, even with no record."""
+        handed_on = [child.same_as.with_second_number("") for child in self.chosen if child.same_as]
+        return [child.pupil for child in self.children if child.is_numbered] + handed_on
 
     @property
     def here(self) -> int:
@@ -157,7 +169,7 @@ def read_enrolment(
     session: Session,
     rows: Iterable[Row],
     notice: ShownNotice,
-    said: Mapping[str, bool],
+    said: Mapping[str, bool | str],
     *,
     again: bool = False,
     any_year: bool = False,
@@ -165,7 +177,8 @@ def read_enrolment(
     """Compare a class list with the class register; return each child's state, and drafts for new children.
 
     ``said`` contains the choices of a person: `Row.address` to whether the child is enrolled, and "" to
-    whether all other new children are. With ``again`` the children in the class register are enrolled again.
+    whether all other new children are. A leaver's local id says that the child is this leaver, who is
+    enrolled. With ``again`` the children in the class register are enrolled again.
     With ``any_year`` a row may state the class of an earlier school year.
     """
     refused = [
@@ -187,6 +200,7 @@ def record_enrolment(
 
     Earlier enrolments that the node refused leave the outbox, if all their pupils are enrolled now.
     """
+    _link_stays(session, enrolment.chosen)
     result = record_plan(session, plan, named=enrolment.named, offline=offline)
     if enrolment.numbered and not result.is_refused:
         lines = session.register.pupils  # a pupil may have been renamed since the list was read
@@ -197,6 +211,16 @@ def record_enrolment(
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
             session.outbox.drop(stored)
     return result
+
+
+def _link_stays(session: Session, children: Iterable[ListedChild]) -> None:
+    """Store who has come back. This comes before the signature, so that no crash leaves her stays apart."""
+    for child in children:
+        for leaver in child.leavers:
+            if leaver is child.same_as:
+                store_return(session, leaver, child.pupil.pseudonym)
+            elif leaver.returned_as == child.pupil.pseudonym:  # said of an enrolment that the node refused
+                separate_stay(session, leaver)
 
 
 def _drafts(
@@ -249,7 +273,7 @@ class _ChildFinder:
         self,
         session: Session,
         before: Iterable[Pupil],
-        said: Mapping[str, bool],
+        said: Mapping[str, bool | str],
         *,
         again: bool,
     ) -> None:
@@ -262,6 +286,7 @@ class _ChildFinder:
         self._has_classes = has_classes(session.record_schema.kinds)
         self._said = said
         self._again = again
+        self._children = Children(register.pupils.values())
         self._by_number = by_number(register.pupils.values())
         self._found_by_name = set[str]()
         pseudonyms = {pupil.pseudonym for pupil in register.pupils.values()}
@@ -298,8 +323,16 @@ class _ChildFinder:
         if known is not None and known.local_id not in self._seen:
             self._seen.add(known.local_id)
             row = row._replace(cells={**row.cells, LOCAL_ID: known.local_id})
+            if self._old_id(row) not in ("", *(stay.local_id for stay in self._children.stays(known))):
+                text = say("this number is not new: in the office, use “Attended before” instead")
+                return ListedChild(row=row, state="wrong", pupil=known, text=text)
             return self._returning_child(row, known) if known.left else self._already_enrolled(row, known)
         return self._new_child(row, name, local_id)
+
+    def _old_id(self, row: Row) -> str:
+        """Return the local id of the leaver who is the child of a row, as a person has said; or ""."""
+        answers = map(self._said.get, (row.address, row.cells[LOCAL_ID]))
+        return next((answer for answer in answers if isinstance(answer, str)), "")
 
     def _with_class(self, row: Row) -> Row:
         """Return the row with level and stage of the class."""
@@ -338,7 +371,8 @@ class _ChildFinder:
     def _with_second_number(self, child: ListedChild) -> ListedChild:
         pupil = child.pupil
         number = child.row.cells.get(SECOND_NUMBER, "")
-        if child.state == "wrong" or number in ("", *pupil.numbers):
+        is_asked_first = child.is_open and self._by_number.get(number) in child.leavers
+        if child.state == "wrong" or number in ("", *pupil.numbers) or is_asked_first:
             return child
         fault = second_number_fault(self._by_number, pupil, number)
         if pupil.second_number and not fault:
@@ -382,13 +416,22 @@ class _ChildFinder:
         """
         pupil = self._new_line(known.local_id, known.name).with_second_number(known.second_number)
         is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
-        last_day = known.left_on
-        if "" < row.cells.get("date", "") < last_day:
-            fault = Sentence("the pupil left on {day}: enter the date on which the pupil came back", last_day)
-            row = row._replace(faults={**row.faults, "date": fault})
-            is_said = False
+        row = _with_return_checked(row, known)
         text = say("this pupil has left ({left}), and will get a new portfolio if enrolled again", known.left)
-        return self._child_to_confirm(row, "back", pupil, text, is_usual=is_said)
+        return self._child_to_confirm(row, "back", pupil, text, is_usual=is_said and "date" not in row.faults)
+
+    def _under_new_number(self, row: Row, pupil: Pupil, leavers: Sequence[Pupil], old_id: str) -> ListedChild:
+        """Build the list entry for a child who is the leaver ``old_id``, and takes over her second number."""
+        leaver = next((leaver for leaver in leavers if leaver.local_id == old_id), None)
+        if leaver is None:
+            text = say("{local_id} is not the number of a former pupil with this name", old_id)
+            return ListedChild(row=row, state="wrong", pupil=pupil, text=text)
+        self._seen.add(old_id)
+        row = _with_return_checked(row, leaver)
+        pupil = pupil.with_second_number(leaver.second_number)
+        text = say("the same person as {local_id}", old_id)
+        child = self._child_to_confirm(row, "back", pupil, text, is_usual=True)
+        return replace(child, leavers=leavers, same_as=leaver)
 
     def _new_child(self, row: Row, name: str, local_id: str) -> ListedChild:
         """Build the list entry for a child whom the class register lacks; ask about a namesake."""
@@ -412,12 +455,16 @@ class _ChildFinder:
         self._similar.add(local_id)
         self._namesakes.add(pupil)
         self._seen.add(local_id)
+        gone = (other for other in namesakes if other.left and self._children.main(other) is other)
+        leavers = [leaver for leaver in gone if leaver.local_id not in self._seen]
+        if old_id := self._old_id(row):
+            return self._under_new_number(row, pupil, leavers, old_id)
         if not namesakes:
             return ListedChild(
                 row=row,
                 state="new",
                 pupil=pupil,
-                is_chosen=self._said.get(row.address, self._said.get("", True)),
+                is_chosen=bool(self._said.get(row.address, self._said.get("", True))),
             )
         namesake = namesakes[0]
         where = namesake.class_name or say("enrolled") if namesake.is_enrolled else say("in this list")
@@ -430,7 +477,7 @@ class _ChildFinder:
             other=namesake.local_id,
             where=where,
         )
-        return self._child_to_confirm(row, "namesake", pupil, text, is_usual=False)
+        return replace(self._child_to_confirm(row, "namesake", pupil, text, is_usual=False), leavers=leavers)
 
     def _child_to_confirm(
         self, row: Row, state: ChildState, pupil: Pupil, text: str, *, is_usual: bool
@@ -442,7 +489,7 @@ class _ChildFinder:
             state=state,
             pupil=pupil,
             text=text,
-            is_chosen=is_usual if choice is None else choice,
+            is_chosen=is_usual if choice is None else bool(choice),
             is_open=choice is None and not is_usual,
         )
 
@@ -467,6 +514,14 @@ class _ChildFinder:
         if earlier and is_named(earlier.name, name) and is_kept_by(earlier.pseudonym, self._unit):
             return earlier.pseudonym
         return new_portfolio(self._unit, os.urandom)
+
+
+def _with_return_checked(row: Row, leaver: Pupil) -> Row:
+    """Return the row of a pupil who comes back, with a fault if its day is before she left."""
+    if not "" < row.cells.get("date", "") < leaver.left_on:
+        return row
+    fault = Sentence("the pupil left on {day}: enter the date on which the pupil came back", leaver.left_on)
+    return row._replace(faults={**row.faults, "date": fault})
 
 
 def draft_leaving(writer: WriterContext, pupil: Pupil, cells: Mapping[str, str]) -> Draft:

@@ -34,13 +34,14 @@ _ATTRIBUTES = {
     "entry_type": "how",
 }
 """Each cell of a class list to the attribute of `Newcomer` from which the cell is filled."""
+NAMESAKE = "pupil.namesake"
 _DOUBTS: Mapping[ChildState, str] = {
-    "namesake": "pupil.namesake",
+    "namesake": NAMESAKE,
     "back": "pupil.returning",
     "here": "pupil.other_class",
 }
 """The code of the question that a child in each state can raise."""
-CHILD_DOUBTS = (_DOUBTS["namesake"], _DOUBTS["back"])
+CHILD_DOUBTS = (NAMESAKE, _DOUBTS["back"])
 """The questions whose answer yes leads to an enrolment."""
 
 EntryType: TypeAlias = Literal["new", "transfer", "re_entry", "next_year", "other"]
@@ -71,6 +72,9 @@ class Newcomer:
     second_number: str = field(default="", kw_only=True, repr=False)
     """A further number, such as the state's, by which files can name the pupil. It stays in the workspace. A
     pupil who is enrolled already gets it too."""
+    same_as: str = field(default="", kw_only=True)
+    """The earlier id of a former pupil who comes back under a new one. Her two enrolments are linked, so that
+    no record is signed in both."""
     confirmed: Collection[str] = field(default=(), kw_only=True)
     """Codes of the doubts that a person has answered with "it is right", such as ``pupil.namesake``."""
 
@@ -97,9 +101,8 @@ def read_newcomers(
         faults = [row.problem(name, fault) for name, value in values.items() if (fault := _fault_of(value))]
         problems += faults
         given += [] if faults else [(newcomer, row)]
-    enrolment = read_enrolment(
-        session, [row for _, row in given], notice, {row.address: True for _, row in given}, any_year=any_year
-    )
+    said = {row.address: newcomer.same_as or True for newcomer, row in given}
+    enrolment = read_enrolment(session, [row for _, row in given], notice, said, any_year=any_year)
     problems += enrolment.problems
     for (newcomer, row), child in zip(given, enrolment.children, strict=True):
         problems += _objections(newcomer, row, child)
@@ -145,7 +148,7 @@ def _fault_of(value: object) -> str:
 def _objections(newcomer: Newcomer, row: Row, child: ListedChild) -> Iterator[CellProblem]:
     """Yield any unconfirmed warning about a child, and a problem for each value that would be altered."""
     code = _DOUBTS.get(child.state)
-    if code and child.text and code not in newcomer.confirmed:
+    if code and child.text and not child.same_as and code not in newcomer.confirmed:
         yield row.problem(LOCAL_ID, child.text, code)
     for name, text in row.cells.items() if child.is_chosen else ():
         if child.row.cells[name] != text:

@@ -21,12 +21,12 @@ def join_stays(session: Session, earlier: Pupil, later: Pupil) -> None:
         raise Usage(
             "to link two enrolments, choose a pupil who had left before {name} was enrolled", later.name
         )
-    _store(session, earlier, later.pseudonym)
+    store_return(session, earlier, later.pseudonym)
 
 
 def separate_stay(session: Session, earlier: Pupil) -> None:
     """Note that a former pupil and a later pupil, linked in the class register, are different children."""
-    _store(session, earlier, earlier.pseudonym)
+    store_return(session, earlier, earlier.pseudonym)
 
 
 def joinable_stays(pupils: Mapping[str, Pupil], later: Pupil) -> list[Pupil]:
@@ -41,7 +41,8 @@ def joinable_stays(pupils: Mapping[str, Pupil], later: Pupil) -> list[Pupil]:
     ]
 
 
-def _store(session: Session, earlier: Pupil, returned_as: bytes) -> None:
+def store_return(session: Session, earlier: Pupil, returned_as: bytes) -> None:
+    """Note the pseudonym under which a leaver came back. It takes effect once that pupil is enrolled."""
     settled = session.settled.with_pupil(earlier.pseudonym)
     if settled is None or not settled.left:
         raise Usage(

@@ -64,6 +64,27 @@ def test_a_draft_of_june_is_signed_step_by_step(
     assert "is ready to sign" not in office.get("classes")
 
 
+def test_a_newcomer_with_a_leavers_name_is_asked_about(
+    clerk: Clerk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clerk.type("append", "transfer", "--pupil", "7a-02", "exit_type=transferred", "date=2025-01-10")
+    open_year(office, monkeypatch, "2025-09-03")
+    office.press("Read the list", {"file": ("new.csv", f"{NEW_LIST}Небывалов Тихон;8б\n".encode())})
+    fill_in(office, {"kind": "enrolment", "entry_type": "transfer"})
+    office.press("Add it to the draft of the new school year")
+    office.press("Save the draft")
+    office.press("move")
+    office.press("Sign")
+    assert "have these names too: Небывалов Тихон" in office.press("enrol") and "Sign" not in office.buttons
+    office.get("add")
+    child = {"name": "Небывалов Тихон", "class": "8б", "date": "2025-09-01", "entry_type": "re_entry"}
+    office.press("Check it", None, **child)
+    office.press("Check it", same_as="7a-02")
+    office.press("Sign")
+    office.get("year")
+    assert "Небывалов" not in office.press("enrol") and "Sign" in office.buttons
+
+
 def test_a_step_is_not_signed_before_its_day(office: OfficeClient, monkeypatch: pytest.MonkeyPatch) -> None:
     """The page with the button was opened before the first day was put off."""
     open_year(office, monkeypatch, "2025-09-01")

@@ -14,6 +14,7 @@ from pledger.workspace.pupils.stays import join_stays, separate_stay
 from pledger.workspace.store.missing import MISSING, MissingRecords
 from tests.support.clerks import RESULTS, ROSTER_2024, Clerk, exchange
 from tests.support.office_client import unlocked_office
+from tests.support.office_imports import answer, choose_class
 from tests.support.pupil_changes import at_work
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("since_2024", "two_marks")]
@@ -79,3 +80,73 @@ def test_no_mark_of_an_earlier_stay_is_signed_while_its_records_are_missing(cler
     signed = len(clerk.entries())
     assert "not all on this computer" in clerk.type("import", "--yes", marks, code=None).output
     assert len(clerk.entries()) == signed
+
+
+ALENA = "Сказкина Алёна"
+BACK = f"{ROSTER_2024.splitlines()[0]};second_number\np9;{ALENA};basic;7;re_entry;2026-09-01;7а;U1\n"
+NOTICE = ("--notice-hash", "ab" * 32, "--shown-on", "2026-09-01", "--yes")
+ENROL = ("enrol", "p9", ALENA, "--class=7а", "--since=2026-09-01", "--how=re_entry", "--notice=model")
+
+
+@pytest.fixture
+def left(clerk: Clerk) -> Clerk:
+    """Return the clerk after the first pupil, who has a second number, has left."""
+    with at_work(clerk) as session:
+        session.store_names(session.known_pupil("7a-01").with_second_number("U1"))
+    clerk.type("append", "transfer", "--pupil", "7a-01", "exit_type=transferred", "date=2025-01-10")
+    return clerk
+
+
+def test_a_list_asks_about_a_leavers_namesake_and_then_signs_no_mark_twice(left: Clerk) -> None:
+    importing = ("import", left.file("back.csv", BACK), *NOTICE)
+    assert '--set "enrol:p9=..." (7a-01: No' in " ".join(left.type(*importing, code=None).output.split())
+    assert "a different number" in left.type(*importing, "--set", "enrol:p9=yes", code=4).output
+    assert "p9" not in left.register().pupils
+    left.type(*importing, "--set", "enrol:p9=7a-01")
+    assert stays(left, "p9") == ["2025-01-10"]
+    assert [pupil.local_id for pupil in left.register().pupils.values() if pupil.second_number] == ["p9"]
+    signed = len(left.entries())
+    left.type(*importing)
+    left.type("import", "--yes", left.file("marks.csv", RESULTS.replace("7a-01", "p9")))
+    assert len(left.entries()) == signed
+
+
+@pytest.mark.parametrize(
+    ("option", "earlier"), [("--same-as=7a-01", ["2025-01-10"]), ("--confirm=pupil.namesake", [])]
+)
+def test_a_script_has_to_say_whether_a_namesake_is_the_leaver(
+    left: Clerk, option: str, earlier: list[str]
+) -> None:
+    enrolling = (*ENROL, "--shown-on=2026-09-01")
+    assert "--same-as" in left.type(*enrolling, code=4).output
+    assert "not the number of a former pupil" in left.type(*enrolling, "--same-as=7a-02", code=4).output
+    left.type(*enrolling, option)
+    assert stays(left, "p9") == earlier
+    assert "is not new" in left.type(*enrolling, "--same-as=7a-02", code=4).output
+
+
+def test_the_office_asks_whether_a_namesake_is_the_leaver(left: Clerk) -> None:
+    child = {"name": ALENA, "local_id": "p9", "class": "7а", "date": "2026-09-01", "entry_type": "re_entry"}
+    with unlocked_office(left.home) as office:
+        office.get("add")
+        assert "No, this is 7a-01, who has come back" in office.press("Check it", **child)
+        assert "the same person as 7a-01" in office.press("Check it", same_as="7a-01")
+        assert not left.register().pupils["7a-01"].returned_as
+        office.press("Sign")
+    assert stays(left, "p9") == ["2025-01-10"]
+
+
+def test_the_import_page_asks_whether_a_namesake_is_the_leaver(left: Clerk) -> None:
+    with unlocked_office(left.home) as office:
+        assert "A former pupil is called" in choose_class(office, "Сказкина;Алёна;7б\n")
+        assert "the same person as 7a-01" in answer(office, {"A former pupil is called": "7a-01"})
+        office.press("sign")
+    assert stays(left, "7б-001") == ["2025-01-10"]
+
+
+@pytest.mark.parametrize("is_list", [False, True])
+def test_a_terminal_asks_whether_a_namesake_is_the_leaver(left: Clerk, is_list: bool) -> None:
+    importing = ("import", left.file("back.csv", BACK), *NOTICE[:-1])
+    said = left.type(*(importing if is_list else (*ENROL, "--shown-on=2026-09-01")), answer="1\ny\n").output
+    assert "1 No, this is 7a-01, who has come back" in said
+    assert stays(left, "p9") == ["2025-01-10"]
