@@ -78,6 +78,7 @@ const PROBLEMS = {
   lost: n("The server did not respond. Check your internet connection, then try again."),
   old_browser: n("This browser is too old for this page. Open it on a newer phone or a computer."),
   busy: n("The server is busy. Try again in a few minutes."),
+  stopped: n("The server shows no records until its operator has repaired a fault. Try again in a day or two."),
   undone: n("The server did not respond, and nothing has been changed so far. You can try again."),
   ended: n("The organisation has cancelled this slip. If it is yours, ask the office for a new one."),
   stolen: n("This slip no longer works. It is not your fault: the office will give you a new one."),

@@ -1,12 +1,13 @@
 // Fetches an address, and tries again while the node is busy or away.
 
 /* global Problem -- problem.js */
-/* exported fetched, fetchWith, parsedJson */
+/* exported fetched, fetchWith, parsedJson, presentStatus */
 
 const ANSWER_MS = 30000;
 // How long a request is retried, by HTTP status. An overload passes, but a node that is down may stay down.
 const RETRY_FOR_MS = {429: 600000, 502: 60000, 503: 60000, 504: 60000};
 const PAUSE_MAX_S = 30;
+const AWAITS_REPAIR = ["forked", "restored", "new_era"]; // causes in a node's status
 
 let send = null;
 let awaitPause = null;
@@ -27,8 +28,9 @@ function fetchedOnce(url, options) {
 }
 
 // Returns {response, body, mayBeDone}, and sends the same bytes again while the node is busy or away. `mayBeDone` says
-// that the node may have carried out an earlier try: only a 429 rules that out.
-async function fetched(url, options) {
+// that the node may have carried out an earlier try: only a 429 rules that out. With its `node`, a request is not
+// repeated while that node waits for a repair, which can take days.
+async function fetched(url, options, node = null) {
   const since = {}; // when each status came first
   let mayBeDone = false;
   for (let tries = 1; ; tries++) {
@@ -38,11 +40,21 @@ async function fetched(url, options) {
     });
     const retryForMs = RETRY_FOR_MS[response.status];
     if (!retryForMs || parsedJson(body).code === "node.undecided") return {response, body, mayBeDone};
+    const isReadOnly = node && parsedJson(body).code === "node.store";
+    if (isReadOnly && AWAITS_REPAIR.includes((await presentStatus(node)).cause)) throw new Problem("stopped");
     since[response.status] = since[response.status] || Date.now();
     if (Date.now() - since[response.status] > retryForMs) throw new Problem("busy");
     mayBeDone = mayBeDone || response.status !== 429;
     await awaitPause(pause(response, tries));
   }
+}
+
+// Returns a node's status as it is now; {} without an answer.
+function presentStatus({url}) {
+  return fetchedOnce(url + "v1/status").then(
+    ({body}) => parsedJson(body),
+    () => ({})
+  );
 }
 
 // Waits for Retry-After, or else backs off exponentially. Up to 50% of random jitter spreads the load.

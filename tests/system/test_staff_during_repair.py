@@ -101,7 +101,7 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     assert listed(clerk)[waiting]["state"] == "waiting"
     open_era(town)
     said = clerk.type("append", *AWARD[:-1], "date=2024-11-17", "--pupil", "7a-01")
-    assert f"continues in a new era, {SECOND}" in said.stderr and "conflicts with" not in said.stderr
+    assert f"the repaired log ({SECOND})" in said.stderr and "conflicts with" not in said.stderr
     assert {row["state"] for row in listed(clerk).values()} == {"accepted"}
     at_rest(town.nodes)
     said = clerk.type("outbox", "send")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Set
 from functools import partial
 from typing import Any
 
@@ -13,6 +13,7 @@ from ledger.days import day_number, day_of
 from ledger.records.requests import slip_number
 from pledger.drafts.names import sort_key
 from pledger.i18n import say
+from pledger.news import NewsCode
 from pledger.protocol.restore import SlipList
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.reports.view import WorkspaceView
@@ -20,6 +21,7 @@ from pledger.workspace.sync.family_news import LOSS_REPORT
 from pledger.workspace.sync.node_recovery import (
     UNRECORDED_ON,
     UNRECORDED_PUPILS,
+    ask_paused,
     ask_slips,
     confirm_slips,
     fetch_losses,
@@ -28,6 +30,8 @@ from pledger.workspace.sync.node_recovery import (
 routes = Routes()
 DAYS_UNRECORDED = 30
 """Days for which the home page lists the pupils whose forms could not be recorded again after a restore."""
+REPAIR_NEWS: Set[NewsCode] = {"log.new_era", "receipt.sent_again"}
+"""The news that the home page puts into its one notice about a restore or a repair."""
 
 
 def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
@@ -40,7 +44,7 @@ def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
     is_recent = report.waits or day_number(office.now().date()) <= told_on + DAYS_UNRECORDED
     unrecorded = UNRECORDED_PUPILS.get(view.store, report.loss) if is_recent else None
     return {
-        "on": day_of(report.day).isoformat(),
+        "on": day_of(report.day).isoformat() if report.loss else "",
         "reason": report.reason,
         "has_paused": bool(report.reason) and is_recent,
         "waits": report.waits,
@@ -59,6 +63,16 @@ def _pupils(view: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str,
         for pupil in pupils
     )
     return sorted(rows, key=lambda row: sort_key(row[0]))
+
+
+@routes.post("restore/certificates", task="act_for_family")
+def show_paused(office: Office, request: PageRequest) -> Job:
+    """Fetch and show the school's certificates that a data loss has paused."""
+    view = office.view()
+    session = yield say("Contacting the server")
+    paused = session.ask(partial(ask_paused, sorted(view.register.all_pseudonyms())))
+    rows = [(*_pupils(view, [pseudonym])[0], day_of(until)) for pseudonym, until in paused]
+    return page("paused.html", rows=sorted(rows, key=lambda row: (sort_key(row[0]), row[2])))
 
 
 @routes.post("restore/slips", task="confirm")

@@ -66,7 +66,7 @@ class ErasureProofs:
         scopes = self.access.admission().scopes_of(author)
         proofs = list[ErasureProof]()
         disclosed = list[Record]()
-        for pseudonym in _pseudonyms_in(joined):
+        for pseudonym in pseudonyms_in(joined):
             for reason in self._reasons_for(pseudonym, scopes):
                 records = self._records(reason.records)
                 proofs.append(self._proof(pseudonym, records, reason.confirmation))
@@ -85,7 +85,7 @@ class ErasureProofs:
             act.pseudonym for act in self.access.erasures_asked({mark_of(scope.unit) for scope in scopes})
         }
         rows = list[list[bytes | str]]()
-        for pseudonym in _pseudonyms_in(joined):
+        for pseudonym in pseudonyms_in(joined):
             keeping = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
             groups = self._erased_of(pseudonym, hour, is_waiting=pseudonym in waiting) if keeping else set()
             rows += [
@@ -157,5 +157,6 @@ class ErasureProofs:
         )
 
 
-def _pseudonyms_in(joined: bytes) -> list[bytes]:
+def pseudonyms_in(joined: bytes) -> list[bytes]:
+    """Split the joined pseudonyms of a request; return each once, sorted."""
     return sorted({joined[at : at + PSEUDONYM_BYTES] for at in range(0, len(joined), PSEUDONYM_BYTES)})

@@ -24,13 +24,14 @@ from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable, is_
 from pledger.protocol.restore import (
     RESENT_MAX,
     LossReport,
+    PausedCertificates,
     Resend,
     ResendAnswer,
     SlipList,
     StaffRequest,
     cause_of,
 )
-from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, send_signed, sign_as
+from pledger.protocol.signed_request import ERASED_ASKED_MAX, Asker, OfStaff, ask_staff, send_signed, sign_as
 from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
 from pledger.workspace.store.hidden import PROOFS
 from pledger.workspace.sync.family_news import LOSS_REPORT, news_about
@@ -142,6 +143,16 @@ def resend_proof(proof: ErasureProof, asker: Asker) -> Procedure[None]:
 def say_resent(report: LossReport, asker: Asker) -> Procedure[None]:
     """Tell the node that this workspace has sent everything again."""
     yield from ask_staff("resent", {"loss": report.loss}, asker)
+
+
+def ask_paused(pseudonyms: Sequence[bytes], asker: Asker) -> Procedure[list[tuple[bytes, int]]]:
+    """Fetch the pupil and the last day (since 1970) of each paused certificate of these pupils."""
+    paused = list[tuple[bytes, int]]()
+    for start in range(0, len(pseudonyms), ERASED_ASKED_MAX):
+        joined = b"".join(pseudonyms[start : start + ERASED_ASKED_MAX])
+        answer = yield from ask_staff("paused", {"pseudonyms": joined}, asker)
+        paused += codec.typed(PausedCertificates, answer, "paused").certificates
+    return paused
 
 
 def ask_slips(unit: str, asker: Asker) -> Procedure[SlipList]:
