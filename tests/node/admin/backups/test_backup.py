@@ -388,7 +388,7 @@ def test_what_is_there_is_not_overwritten(running: tuple[Agency, Node], tmp_path
     agency, _ = running
     file, keys = back_up_now(agency)
     before = {path: path.read_bytes() for path in tmp_path.rglob("*.*") if path.is_file()}
-    with pytest.raises(Conflict, match="not be overwritten"):
+    with pytest.raises(Conflict, match="already exists"):
         back_up_now(agency)
     for place in (file.parent, file.parent / "keys", file.parent.parent):
         with pytest.raises(Malformed, match="would be stored together"):
