@@ -81,7 +81,7 @@ class Pupils:
         self._held: set[bytes] = set()
         """The identity tags for which a record is stored."""
         self.sizes: dict[bytes, int] = {}
-        """The number of stored records under the tag of each pupil for whom `read` has met a result."""
+        """The number of stored records under the tag of each pupil for whom `read` has met a new result."""
 
     def read(self, records: Iterable[Record]) -> None:
         """Load the summaries of these records' pupils, and which facts are stored, in a few queries."""
@@ -89,13 +89,14 @@ class Pupils:
         if not new:
             return
         self._read_pupils({record.pseudonym for record in new})
-        tags = {self[record.pseudonym].tag for record in new if record.kind not in NOT_RESULTS}
-        self.sizes |= self._bodies.portfolios.sizes(tags - self.sizes.keys())
         identity_tags = {record.hash: self._identity_tag(record) for record in new}
         self._held |= self._bodies.portfolios.held(
             (self[record.pseudonym].tag, identity_tags[record.hash]) for record in new
         )
         self._tags |= identity_tags
+        unheld = (record for record in new if identity_tags[record.hash] not in self._held)
+        tags = {self[record.pseudonym].tag for record in unheld if record.kind not in NOT_RESULTS}
+        self.sizes |= self._bodies.portfolios.sizes(tags - self.sizes.keys())
 
     def __getitem__(self, pseudonym: bytes) -> StoredPupil:
         """Return a pupil whose records were given to `read`."""
@@ -345,7 +346,7 @@ class StoredPupil:
 
     @property
     def size_bound(self) -> int:
-        """An upper bound for the number of the pupil's records, if `Pupils.read` has met a result."""
+        """An upper bound for the number of the pupil's records, if `Pupils.read` has met a new result."""
         return self._pupils.sizes.get(self.tag, 0) + len(self._taken)
 
     @property
