@@ -134,3 +134,20 @@ def test_a_remembered_column_is_asked_about_once(header: str) -> None:
     for answer, true in (("B", ["9", "9"]), ("C", ["4", "3"])):
         saved = mapping_of(read_file(file, SCHOOL, {**FORM, ("marks", "1!"): answer}, old), file, SCHOOL)
         assert [value for _, _, value in marks(read_file(file, SCHOOL, FORM, saved.answers))] == true
+
+
+def test_the_options_that_repeat_an_answer_keep_the_term_in_the_header() -> None:
+    file = file_of(f"Name,Год\n{WREN},5\n{UNA},4")
+    reading = read_file(file, SCHOOL, {**FORM, **answers("column:1!A=name marks:1!=B")})
+    assert marks(reading) == [(WREN, "year", "5"), (UNA, "year", "4")]
+
+
+def test_a_column_that_was_ignored_while_empty_is_asked_about_again() -> None:
+    autumn = file_of(f"Name,Autumn,Год\n{WREN},4,\n{UNA},3,")
+    saved = mapping_of(read(autumn, answers("marks:1!=-"), is_guided=False), autumn, SCHOOL).answers
+    summer = file_of(f"Name,Autumn,Год\n{WREN},4,5\n{UNA},3,4")
+    assert asked(read_file(summer, SCHOOL, FORM, saved)) == ["C (Год)"]
+    for answer, terms in (("C", {"t1", "year"}), ("-", {"t1"})):
+        answered = read_file(summer, SCHOOL, {**FORM, ("marks", "1!"): answer}, saved)
+        again = read_file(summer, SCHOOL, FORM, mapping_of(answered, summer, SCHOOL).answers)
+        assert (asked(again), {term for _, term, _ in marks(again)}) == ([], terms)
