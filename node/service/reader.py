@@ -108,7 +108,7 @@ class ReaderNode:
             self._databases = _Databases(self.config, self._master, self._keyring, self._connections)
         self._databases.keys.reload()
         with self._databases.reading(now_ms()) as router:
-            sealing_key = router.access.sequencer.state.authority.cards[-1].card.sealing_key
+            sealing_key = router.sequencer.state.authority.cards[-1].card.sealing_key
         if not self._keyring.holds(SEALING, sealing_key) and self._unlocked_for != sealing_key:
             self._unlocked_for = sealing_key  # once, because unlocking costs time and memory
             self._keyring.add(_sealing(self._read_secrets()))
@@ -185,8 +185,8 @@ class _Databases:
                         raise NeedsNode(Sentence("the reader uses another key database than the node"))
                     self._router = _open_router(self._config, node, self._log, self.keys, self._keyring)
                     self._node = node
-                self._router.access.sequencer.follow()
-                self._router.access.losses.follow()
+                self._router.sequencer.follow()
+                self._router.losses.follow()
                 self._router.access.contents.grants.forget()
                 yield self._router
         finally:
@@ -222,6 +222,7 @@ def _open_router(
         sequencer=lambda: sequencer,
         endings=_ABSENT,
     )
+    losses = Losses(database, keys)
     access = RecordAccess(
         database=database,
         sequencer=sequencer,
@@ -229,7 +230,7 @@ def _open_router(
         bodies=bodies,
         data_keys=keys,
         journal=journal,
-        losses=Losses(database, keys),
+        losses=losses,
         random=os.urandom,
         has_left=lambda: False,  # otherwise there is no permit
     )
@@ -237,6 +238,8 @@ def _open_router(
         ledger_id=rosters[0].hash,
         database=database,
         access=access,
+        sequencer=sequencer,
+        losses=losses,
         shares=_ABSENT,
         awards=_ABSENT,
     )

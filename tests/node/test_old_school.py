@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 import pytest
 
 from ledger.records.record import Record
-from node.records.erasure.retention import Retention
 from node.store.sqlite import SqliteDatabase
 from pledger.protocol.signed_request import NewsCursor, PortfolioNews, ask_news
 from tests.support.agencies import found_agencies, mark
@@ -53,7 +52,7 @@ class AgedSchool(LocalAgency):
         self.sign([mark(pupil, value="4", supersedes=old.hash) for pupil, old in pairs])
         if terms:  # a whole term, and a mark of each other term
             expired = [*terms[0], *(term[0] for term in terms[1:])]
-            Retention(access=self.node.records.requests.access).destroy(expired)
+            self.node.records.requests.retention.destroy(expired)
         self.cursor = self.hear(NewsCursor()).cursor
 
     def hear(self, cursor: NewsCursor) -> PortfolioNews:

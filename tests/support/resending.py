@@ -12,7 +12,6 @@ from ledger.records.erasure import ErasureProof
 from ledger.records.paper import CONFIRM, paper_act, pseudonym_of
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.requests import MS_PER_DAY, PAPER, Envelope, request_value
-from node.records.erasure.erasure_proofs import ErasureProofs
 from node.records.family.families import record_of
 from node.records.family.paper import _salts_of
 from pledger.protocol.environment import HOUR_MS
@@ -65,4 +64,4 @@ def own_proof(staff: Staff, first: Envelope, second: Envelope) -> ErasureProof:
     act = paper_act(first, portfolio_records(empty), second)
     signed, hour = request_value(first, second), second.created_ms // HOUR_MS
     record = record_of(act, pseudonym_of(first), empty, request=signed, hour=hour, random=_salts_of(second))
-    return ErasureProofs(access=access)._proof(pseudonym_of(first), [record], None)
+    return staff.node.records.requests.erasure_proofs._proof(pseudonym_of(first), [record], None)

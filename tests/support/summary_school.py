@@ -24,7 +24,6 @@ from ledger.records.portfolio import (
 from ledger.records.record import Record, make_record
 from node.directory.opening_file import save_era_opening
 from node.reconcile import repair
-from node.records.erasure.retention import Retention
 from node.records.intake.admission import Admission
 from node.records.intake.pupils import SUMMARY_FORM
 from node.records.store.datakeys import KeyStore
@@ -106,7 +105,7 @@ class SummarySchool(LocalAgency):
 
     def expire(self, *records: Record) -> None:
         """Destroy records as their last day does."""
-        Retention(access=self.node.records.requests.access).destroy(records)
+        self.node.records.requests.retention.destroy(records)
 
     def row_of(self, pupil: str) -> bytes:
         """Return a pupil's stored summary, or b"" if there is none that the node would believe."""

@@ -25,7 +25,6 @@ from ledger.records.erasure import ErasureProof
 from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
 from ledger.records.rights import mark_of
 from ledger.records.slip import link_key, slip_key
-from node.records.erasure.repeated_erasures import RepeatedErasures
 from node.records.store.losses import Loss, Losses
 from node.service.node import Node
 from node.turns import finish
@@ -251,7 +250,7 @@ def add_proof(node: Node, proof: ErasureProof, *, days: int, since: int) -> None
     loss = Loss(id=bytes(32), reason="restore", day=day + days, since=day + since, place=Place(2, 0))
     with patch.object(Losses, "all", return_value=[loss]):
         node.stores.losses.note_school("school-1", 0)
-        RepeatedErasures(access=node.records.requests.access).add_proof(proof)
+        node.records.requests.repeated_erasures.add_proof(proof)
 
 
 def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(district: District) -> None:
@@ -263,7 +262,7 @@ def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(dis
     with stopped_node(district.agency, district.nodes) as node:
         add_proof(node, proof, days=30, since=2)  # the backup would know the request
         add_proof(node, proof, days=6, since=0)  # the family could still take the request back
-        finish(RepeatedErasures(access=node.records.requests.access).apply_kept({mark_of("school-1")}))
+        finish(node.records.requests.repeated_erasures.apply_kept({mark_of("school-1")}))
         assert node.stores.bodies.state(mark) == "held"
         add_proof(node, proof, days=7, since=0)
         assert node.stores.bodies.state(mark) == "erased"

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from node.records.erasure.retention import Retention
 from node.turns import finish
 from tests.support.agencies import Nodes, found_agencies, mark
 from tests.support.clerks import Clerk, awards, enrolled_at, live_records
@@ -77,7 +76,7 @@ def test_a_node_forgets_the_pseudonym_of_an_expired_portfolio(tmp_path: Path) ->
         answered(region.parent(family).ask("see", proofs=1))
         access = region.node.records.requests.access
         tag = access.data_keys.pseudonym_tag(family.pseudonym)
-        Retention(access=access).destroy(access.bodies.portfolios.records_under(tag))
+        region.node.records.requests.retention.destroy(access.bodies.portfolios.records_under(tag))
         assert holders_of(family.pseudonym[:16], family.pseudonym[16:]) == []
 
 

@@ -15,7 +15,6 @@ from typing import Any
 
 from ledger.records.record import Basis, Record, make_record
 from ledger.schema.record_types import school_year
-from node.records.erasure.retention import Retention
 from pledger.drafts.curricula import curricula
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.model.pupil import Pupil
@@ -131,7 +130,7 @@ def _destroy(clerk: Clerk, entry_ids: Sequence[bytes]) -> None:
     with at_work(clerk) as session, closing(clerk.agency.node(found=False)) as node:
         entries = session.outbox.accepted_among(entry_ids)
         records = [record for entry in entries for record in entry.records]
-        Retention(access=node.records.requests.access).destroy(records)
+        node.records.requests.retention.destroy(records)
         hashes = {record.hash for record in records}
         session.outbox.update(*(entry.without(hashes) for entry in entries))
 

@@ -22,8 +22,10 @@ from ledger.records.rights import is_kept_by, is_own, is_person, may_read_all
 from ledger.records.wishes import erased_on
 from ledger.schema.record_types import is_misfiled
 from ledger.schema.vocabulary import PURPOSES, Scope
+from node.own_log.sequencer import Sequencer
 from node.records.access.read import RecordAccess, may_hold_own
 from node.records.access.staff_portfolio import rows_of
+from node.records.store.losses import Losses
 from pledger.protocol.recovery import CopiesQuestion
 
 SCHOOL_COPY = "school-copy"
@@ -36,6 +38,8 @@ class Recovery:
     """Answers a member of staff whose computer lacks records."""
 
     access: RecordAccess
+    sequencer: Sequencer
+    losses: Losses
 
     def latest(self, author: Author, school: str) -> dict[str, Any]:
         """Return the last entry of each key that ever had rights at a school of the author."""
@@ -50,7 +54,7 @@ class Recovery:
                 for scope in theirs
                 for kind in unreadable
             )
-            if newest := self.access.sequencer.newest.of(key):
+            if newest := self.sequencer.newest.of(key):
                 entries.append([newest[0], int(key == author.key or not writes_more)])
         return {"entries": entries}
 
@@ -73,7 +77,7 @@ class Recovery:
             return {"records": [], "hidden": []}
         portfolio = access.portfolio(pseudonym)
         signed = _signed_at(portfolio, scopes)
-        erased = erased_on(portfolio, day_of(hour // 24)).keys() | access.losses.proven(pseudonym)
+        erased = erased_on(portfolio, day_of(hour // 24)).keys() | self.losses.proven(pseudonym)
         hidden = erased & signed.keys()
         own = access.own_in(portfolio, author)
         readers = [
@@ -104,21 +108,20 @@ class Recovery:
         if leaf is None or record.request is not None:  # the node's hourly entry has records of all schools
             return None
         entry_id = leaf.header.entry_id
-        sequencer = access.sequencer
         grants = access.grants_at(
             leaf.header.author, {scope.unit for scope in scopes if is_own(scope, record)}
         )
         registrars = {placed.author for placed, _ in grants}
         cards = {
             key: placed.place
-            for placed in sequencer.state.authority.cards
+            for placed in self.sequencer.state.authority.cards
             for key in registrars.intersection(placed.card.registrar_keys)
         }
         return {
             "padding_seed": access.bodies.places.padding_seed(entry_id),
             "hashes": [name for _, name in access.bodies.places.records_of(entry_id)],
-            "grants": [[sequencer.leaf_at(placed.place).raw, opening] for placed, opening in grants],
-            "cards": [sequencer.leaf_at(place).raw for place in sorted(set(cards.values()))],
+            "grants": [[self.sequencer.leaf_at(placed.place).raw, opening] for placed, opening in grants],
+            "cards": [self.sequencer.leaf_at(place).raw for place in sorted(set(cards.values()))],
         }
 
     def _scopes_at(self, author: Author, school: str) -> list[Scope]:

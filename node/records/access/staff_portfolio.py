@@ -78,9 +78,8 @@ def _live_facts(portfolio: Portfolio) -> list[Record]:
 
 def rows_of(access: RecordAccess, records: list[Record]) -> list[list[bytes]]:
     """Return ``[owner part, shown part, entry id, author]`` for each logged record, the oldest first."""
-    entry_of = access.bodies.places.entries_of({record.hash for record in records})
-    leaves = {entry_id: access.sequencer.leaf_of(entry_id) for entry_id in set(entry_of.values())}
-    logged = [(record, leaf) for record in records if (leaf := leaves.get(entry_of.get(record.hash, b"")))]
+    leaves = access.leaves_of({record.hash for record in records})
+    logged = [(record, leaf) for record in records if (leaf := leaves.get(record.hash))]
     return [
         [record.owner_part, record.shown_part, leaf.header.entry_id, leaf.header.author]
         for record, leaf in sorted(logged, key=lambda pair: pair[1].received_hour)

@@ -23,6 +23,7 @@ from ledger.records.requests import KEY_KIND, Envelope, PortfolioRecords, parse_
 from ledger.records.rights import is_in_force, is_kept_by, mark_of, may_hold, may_read_all
 from ledger.records.wishes import erased_on
 from ledger.schema.vocabulary import Scope
+from node.own_log.sequencer import Sequencer
 from node.records.access.read import RecordAccess
 
 
@@ -43,6 +44,7 @@ class ErasureProofs:
     """Stores and shows the proofs of a node's erasures."""
 
     access: RecordAccess
+    sequencer: Sequencer
 
     def keep_requested(self, held: PortfolioRecords, doomed: Sequence[Record]) -> None:
         """Store the family's keys and erasure requests as proof, before ``doomed`` are destroyed."""
@@ -142,13 +144,12 @@ class ErasureProofs:
     ) -> ErasureProof:
         """Build a proof, with the grants at the pupil's school of all staff who signed a request."""
         requests = [*staff_requests(records), *([parse_envelope(*confirmation)] if confirmation else [])]
-        sequencer = self.access.sequencer
         grants = list[tuple[bytes, bytes]]()
         for key in sorted({request.key for request in requests}):
-            for placed in sequencer.state.authority.grants.get(key, ()):
+            for placed in self.sequencer.state.authority.grants.get(key, ()):
                 opening = self.access.bodies.scopes.opening(placed.grant.scope)
                 if opening is not None and is_kept_by(pseudonym, parse_scope(opening).unit):
-                    grants.append((sequencer.leaf_at(placed.place).raw, opening))
+                    grants.append((self.sequencer.leaf_at(placed.place).raw, opening))
         return ErasureProof(
             pseudonym=pseudonym,
             records=tuple((record.owner_part, record.shown_part) for record in records),

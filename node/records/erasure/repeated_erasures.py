@@ -45,9 +45,10 @@ from ledger.records.requests import (
     second_of,
 )
 from ledger.records.rights import MARK_BYTES
+from node.own_log.sequencer import Sequencer
 from node.records.access.read import RecordAccess
 from node.records.erasure.erasure_proofs import ErasureProofs
-from node.records.store.losses import Loss
+from node.records.store.losses import Loss, Losses
 from node.turns import Steps, as_long_as
 
 _KEPT = "resent_proofs"
@@ -60,11 +61,13 @@ class RepeatedErasures:
     """Repeats the erasures that a data loss has undone, from the proofs that staff resend."""
 
     access: RecordAccess
+    sequencer: Sequencer
+    losses: Losses
+    erasure_proofs: ErasureProofs
 
     def add_proof(self, proof: ErasureProof) -> None:
         """Store and apply an erasure proof, unless the node already knows everything in it."""
         held = self._held(proof.pseudonym)
-        losses = self.access.losses
         doomed = self._proven(proof, held)
         if not doomed and all(act.hash in held.known for act in _records(proof) if act.kind == "request"):
             return
@@ -74,21 +77,20 @@ class RepeatedErasures:
         with self.access.database.transaction():
             self.access.sealed("resent_proof").add((b"", data), name=name, school=school)
         if waiting := self._destroy(proof, held, doomed):
-            losses.set_proven(proof.pseudonym, waiting | losses.proven(proof.pseudonym))
+            self.losses.set_proven(proof.pseudonym, waiting | self.losses.proven(proof.pseudonym))
 
     def apply_all_kept(self) -> Steps[None]:
         """Reapply the stored erasure proofs for all schools that have recovered from a data loss."""
-        losses = self.access.losses
-        for mark in sorted({pupil[:MARK_BYTES] for pupil in losses.pupils_with_proven()}):
+        for mark in sorted({pupil[:MARK_BYTES] for pupil in self.losses.pupils_with_proven()}):
             yield from as_long_as(partial(self._has_caught_up, mark), self.apply_kept({mark}))
             yield
 
     def _has_caught_up(self, mark: bytes) -> bool:
-        return not self.access.losses.is_waiting(mark)
+        return not self.losses.is_waiting(mark)
 
     def apply_kept(self, marks: Set[bytes]) -> Steps[None]:
         """Reapply the stored erasure proofs, pupil by pupil, for the schools with these hashed codes."""
-        proofs = {pupil: list[ErasureProof]() for pupil in self.access.losses.pupils_with_proven(marks)}
+        proofs = {pupil: list[ErasureProof]() for pupil in self.losses.pupils_with_proven(marks)}
         for mark in marks:
             kept = self.access.sealed("resent_proof").find("school = ? ORDER BY name", self._school_tag(mark))
             for (_, data), _ in kept:
@@ -104,7 +106,7 @@ class RepeatedErasures:
         for proof in proofs:
             held = self._held(pupil)
             waiting |= self._destroy(proof, held, self._proven(proof, held))
-        self.access.losses.set_proven(pupil, waiting)
+        self.losses.set_proven(pupil, waiting)
 
     def note_undo(self, form: Envelope) -> None:
         """Remember an undo form that could not be recorded, so that no proof can repeat the erasure.
@@ -117,7 +119,7 @@ class RepeatedErasures:
                 act = self._held(pseudonym_of(form)).known.get(name)
                 undone = envelope_of(act).id if act and act.request else _ANY_REQUEST
                 with self.access.database.transaction():
-                    self.access.losses.add_fact(pseudonym_of(form), _UNDONE, undone)
+                    self.losses.add_fact(pseudonym_of(form), _UNDONE, undone)
 
     def _destroy(self, proof: ErasureProof, held: PortfolioRecords, doomed: set[bytes]) -> set[bytes]:
         """Destroy the records ``doomed`` of an erasure proof; return them instead while the school recovers.
@@ -126,16 +128,16 @@ class RepeatedErasures:
         """
         is_misfiled = proof.confirmation is not None
         doomed = {name for name in doomed if name not in held.known or may_destroy(held.known[name])}
-        if not doomed or (not is_misfiled and self.access.losses.is_waiting(proof.pseudonym)):
+        if not doomed or (not is_misfiled and self.losses.is_waiting(proof.pseudonym)):
             return doomed
         if not is_misfiled and (records := [held.known[name] for name in doomed & held.known.keys()]):
-            ErasureProofs(access=self.access).keep_requested(held, records)
+            self.erasure_proofs.keep_requested(held, records)
         self.access.erase(doomed, is_misfiled=is_misfiled)
         return set()
 
     def _proven(self, proof: ErasureProof, held: PortfolioRecords) -> set[bytes]:
         """Return the records that, according to this proof, may have been destroyed during a lost period."""
-        state = self.access.sequencer.state
+        state = self.sequencer.state
         records = _records(proof)
         if proof.confirmation is None and not _has_chosen_keys(records, held):
             return set()
@@ -149,7 +151,7 @@ class RepeatedErasures:
         rights = list(self._rights(proof))
         doomed = set[bytes]()
         suspended_on = 0
-        for loss in self.access.losses.all():
+        for loss in self.losses.all():
             counted = tuple(
                 (record.owner_part, record.shown_part)
                 for record in records
@@ -175,7 +177,7 @@ class RepeatedErasures:
         whether the node had already destroyed the records.
         """
         asked = envelope_of(act)
-        has_fact = self.access.losses.has_fact
+        has_fact = self.losses.has_fact
         last = second_of(act) or asked
         is_undone = any(old.id == asked.id and record.hash in held.ended for record, old in held.acts())
         return (
@@ -187,11 +189,10 @@ class RepeatedErasures:
 
     def _rights(self, proof: ErasureProof) -> Iterator[StaffRight]:
         """Yield the staff rights in an erasure proof, each ending on the day of its revocation, if any."""
-        sequencer = self.access.sequencer
-        state = sequencer.state
+        state = self.sequencer.state
         for right in self._granted(proof):
             revoked = state.authority.revoked.get(right.key)
-            end = right.days.stop if revoked is None else sequencer.leaf_at(revoked).day + 1
+            end = right.days.stop if revoked is None else self.sequencer.leaf_at(revoked).day + 1
             if right.key not in state.authority.stolen and not self.access.contents.is_banned(right.key):
                 yield replace(right, days=range(right.days.start, min(end, right.days.stop)))
 
@@ -200,8 +201,7 @@ class RepeatedErasures:
 
         The signature of a replaced key is not enough, because a thief may have that key.
         """
-        sequencer = self.access.sequencer
-        state = sequencer.state
+        state = self.sequencer.state
         cards = state.authority.cards
         present = self._grantors()
         ever = present | {key for placed in cards for key in (placed.author, *placed.card.registrar_keys)}
@@ -209,7 +209,7 @@ class RepeatedErasures:
             for right in rights_among([(raw, opening)], state.ledger_id, state.origin.agency, ever):
                 header = parse_leaf(raw).header
                 grants = valid_grants(state.authority, right.key)
-                logged = (sequencer.leaf_at(placed.place).header.entry_id for placed in grants)
+                logged = (self.sequencer.leaf_at(placed.place).header.entry_id for placed in grants)
                 if header.author in present or header.entry_id in logged:
                     yield right
 
@@ -221,7 +221,7 @@ class RepeatedErasures:
         records = {**held.known, **{after.hash: after for _, after in held.ended.values()}}
         signed = {name for name, record in records.items() if record.request is None}
         entries = self.access.bodies.places.entries_of(signed)
-        leaves = {entry_id: self.access.sequencer.leaf_of(entry_id) for entry_id in set(entries.values())}
+        leaves = {entry_id: self.sequencer.leaf_of(entry_id) for entry_id in set(entries.values())}
         for name, entry_id in entries.items():
             if (leaf := leaves[entry_id]) is not None:
                 signed_ms = leaf.header.created_day * MS_PER_DAY
@@ -229,10 +229,10 @@ class RepeatedErasures:
 
     def _grantors(self) -> set[bytes]:
         """Return the agency's root key and its present registrar keys, unless they are banned."""
-        card = self.access.sequencer.state.authority.card
-        roster = self.access.sequencer.state.authority.roster
+        card = self.sequencer.state.authority.card
+        roster = self.sequencer.state.authority.roster
         assert card is not None and roster is not None, "staff ask only an opened log"
-        keys = {roster.agencies[self.access.sequencer.origin.agency], *card.card.registrar_keys}
+        keys = {roster.agencies[self.sequencer.origin.agency], *card.card.registrar_keys}
         return {key for key in keys if not self.access.contents.is_banned(key)}
 
     def _school_tag(self, name: bytes) -> bytes:

@@ -23,6 +23,7 @@ from ledger.days import day_number, day_of
 from ledger.records.record import Record
 from ledger.records.retention import SeenSchema, last_day, schemas_in_force
 from ledger.schema.record_types import RecordSchema, kept_until
+from node.own_log.sequencer import Sequencer
 from node.records.access.read import RecordAccess
 from node.records.store.access_log import JournalRow
 from node.store.database import step_slices
@@ -40,6 +41,7 @@ class Retention:
     """Destroys the expired records of a node."""
 
     access: RecordAccess
+    sequencer: Sequencer
 
     def note_rosters(self, day: int) -> None:
         """Store ``day`` as the day on which any new roster versions were first seen.
@@ -47,11 +49,11 @@ class Retention:
         Another clock must have confirmed the day. After a long outage an estimate is weeks behind, and the
         notice period for a shorter retention would be over at once.
         """
-        self.access.bodies.retention.note_rosters_seen(self.access.sequencer.state.authority.rosters, day)
+        self.access.bodies.retention.note_rosters_seen(self.sequencer.state.authority.rosters, day)
 
     def versions(self, day: int) -> list[SeenSchema]:
         """Return each roster's record schema with the day on which it was first seen, or else ``day``."""
-        rosters = self.access.sequencer.state.authority.rosters
+        rosters = self.sequencer.state.authority.rosters
         seen = self.access.bodies.retention.rosters_seen()
         return [
             SeenSchema(record_schema=roster.record_schema, first_seen_day=seen.get(roster.hash, day))
@@ -85,7 +87,7 @@ class Retention:
         Records that have expired before ``day`` are destroyed.
         """
         start, _ = self.access.bodies.retention.checked(name) or (0, day)
-        leaf_of = cache(self.access.sequencer.leaf_of)
+        leaf_of = cache(self.sequencer.leaf_of)
         doomed = list[Record]()
         places = list[int]()
         for place, record_hash, entry_id in self.access.bodies.places.records_from(start):

@@ -19,7 +19,7 @@ from ledger.records.record import Record
 from ledger.records.requests import PAPER, envelope_of, second_of
 from ledger.records.rights import is_own
 from ledger.schema.record_types import applied_kind, is_withdrawal
-from node.own_log.sequencer import OwnEntry
+from node.own_log.sequencer import OwnEntry, Sequencer
 from node.records.access.read import RecordAccess
 
 
@@ -29,12 +29,14 @@ class RecordValues:
     def __init__(
         self,
         access: RecordAccess,
+        sequencer: Sequencer,
         portfolio: Portfolio,
         records: Sequence[Record],
         versions: Sequence[retention.SeenSchema],
     ) -> None:
         """Look up ``records`` in the log. ``versions`` are the roster versions that decide the retention."""
         self._access = access
+        self._sequencer = sequencer
         self._organisations = access.organisations
         self._portfolio = portfolio
         self._versions = versions
@@ -117,7 +119,7 @@ class RecordValues:
 
     def _role_and_unit(self, key: bytes, record: Record, day: int) -> dict[str, str]:
         """Return the role and the school or issuer under which a key wrote a record; "" for a revoked key."""
-        state = self._access.sequencer.state
+        state = self._sequencer.state
         author = judge_author(state.authority, key, day=day, index=state.size)
         if not isinstance(author, Author):
             return {"role": "", "school": ""}

@@ -33,6 +33,7 @@ from ledger.records.slip import share_mark
 from ledger.schema.vocabulary import Scope
 from node.records.access.read import ACCESS, RecordAccess
 from node.records.intake.admission import SHARE_ALIAS
+from node.records.store.losses import Losses
 from pledger.protocol.restore import SharedItem
 from pledger.protocol.signed_request import Query
 
@@ -42,6 +43,7 @@ class Shares:
     """Answers queries about shared records, from the databases of this node."""
 
     access: RecordAccess
+    losses: Losses
     state_of: Callable[[str], ChainState | None]
     """Returns the log of an agency as this node knows it; None for an unknown log."""
 
@@ -97,7 +99,7 @@ class Shares:
         if not is_look or query.agency != consent.fields["recipient"]:
             is_noted("refused", readers[0])
             return None
-        self.access.losses.check_not_paused(consent.pseudonym, SharedItem("share", consent.hash))
+        self.losses.check_not_paused(consent.pseudonym, SharedItem("share", consent.hash))
         reader, records = _shared_records(self.access, portfolio, consent, readers, day)
         if not is_noted("shown", reader, records):
             return None

@@ -34,11 +34,12 @@ from ledger.records.rights import is_in_force, mark_of, may_confirm, may_speak_f
 from ledger.rules import violation
 from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
+from node.own_log.sequencer import Sequencer
 from node.records.access.read import RecordAccess
 from node.records.erasure.repeated_erasures import RepeatedErasures
 from node.records.family.paper import PaperRequests
 from node.records.intake.admission import SLIPS_ALIAS
-from node.records.store.losses import Loss
+from node.records.store.losses import Loss, Losses
 from node.turns import Steps, finish
 from pledger.protocol.restore import ListedSlip, LossReport, Resend, ResendAnswer, SlipList, StaffRequest
 from pledger.protocol.signed_request import is_fresh
@@ -69,17 +70,21 @@ class CatchingUp:
     """Accepts what staff resend after a data loss, and decides when each school can resume normal work."""
 
     access: RecordAccess
+    sequencer: Sequencer
+    losses: Losses
+    paper: PaperRequests
+    repeated_erasures: RepeatedErasures
     unknown_staff: dict[bytes, set[bytes]]
     """By the id of a loss, the keys for which every school waits, as `settle` found them last."""
 
     def newest_loss(self, author: Author, hour: int) -> dict[str, Any]:
         """Report the latest data loss to a member of staff, and what their school still has to do."""
-        loss = self.access.losses.newest
+        loss = self.losses.newest
         return _value_of(LossReport() if loss is None else self._report(loss, author, hour))
 
     def take_again(self, asked: Envelope, author: Author, hour: int) -> dict[str, Any]:
         """Accept the requests and erasure proofs that staff resend; raise `Refused` if no data was lost."""
-        loss = self.access.losses.newest
+        loss = self.losses.newest
         if loss is None:
             raise not_restored()
         resend = codec.typed(Resend, asked.arguments, "resend")
@@ -90,14 +95,14 @@ class CatchingUp:
 
         Raise `Refused` unless ``loss_id`` is the latest data loss.
         """
-        loss = self.access.losses.newest
+        loss = self.losses.newest
         if loss is None or loss.id != loss_id:
             raise not_restored()
         self._note(author.key, _RESENT)
         for unit in sorted({scope.unit for scope in self._member(author.key, loss).scopes}):
             self._settle_school(unit, hour)
         marks = {mark_of(scope.unit) for scope in self.access.admission().scopes_of(author)}
-        finish(RepeatedErasures(access=self.access).apply_kept(marks))
+        finish(self.repeated_erasures.apply_kept(marks))
         return {}
 
     def list_slips(self, unit: str, author: Author) -> dict[str, Any]:
@@ -111,7 +116,7 @@ class CatchingUp:
         self._note(author.key, _LISTED, unit, digest)
         self._settle_school(unit, hour)
         answer = self._count_confirmations(unit, digest, hour)
-        finish(RepeatedErasures(access=self.access).apply_kept({mark_of(unit)}))
+        finish(self.repeated_erasures.apply_kept({mark_of(unit)}))
         return answer
 
     def settle(self, hour: int) -> Steps[None]:
@@ -120,64 +125,63 @@ class CatchingUp:
         This reads all grants, so it runs as maintenance. If no school is recovering, it only fills
         `unknown_staff`, once after a start, because a new school will need that.
         """
-        losses = self.access.losses
-        loss = self.access.losses.newest
+        loss = self.losses.newest
         if loss is None or (loss.is_over and loss.id in self.unknown_staff):
             return
         units = set[str]()
         unknown = set[bytes]()
-        for key in list(self.access.sequencer.state.authority.grants):
+        for key in list(self.sequencer.state.authority.grants):
             member = self._member(key, loss)
             units |= self._clerk_at(member.scopes)
             if self._blocks_all_schools(member):
                 unknown.add(key)
             yield
-        if losses.newest is None or losses.newest.id != loss.id:  # another loss came between two steps
+        if (
+            self.losses.newest is None or self.losses.newest.id != loss.id
+        ):  # another loss came between two steps
             return
         self.unknown_staff[loss.id] = unknown
         if loss.is_over:
             return
-        losses.list_waiting({unit for unit in units if losses.is_waiting(mark_of(unit))})
+        self.losses.list_waiting({unit for unit in units if self.losses.is_waiting(mark_of(unit))})
         for unit in sorted(units):
             self._settle_school(unit, hour)
             yield
 
     def _settle_school(self, unit: str, hour: int) -> None:
         """Retry a school's stored requests, and end its recovery if its staff have resent everything."""
-        losses = self.access.losses
-        loss = self.access.losses.newest
+        loss = self.losses.newest
         mark = mark_of(unit)
         assert loss is not None, "nothing is settled without a loss"
-        if losses.is_waiting(mark) and loss.id not in self.unknown_staff:
+        if self.losses.is_waiting(mark) and loss.id not in self.unknown_staff:
             finish(self.settle(hour))
         is_doubtful = any(map(_is_protective, self._retry(mark, hour)))
-        if losses.is_waiting(mark):
+        if self.losses.is_waiting(mark):
             staff = [self._member(key, loss) for key in self.access.keys_at([unit])]
             if any(unit in self._clerk_at(member.scopes) for member in staff):
-                losses.note_school(unit, self._count_missing(unit, staff, loss, is_doubtful=is_doubtful))
-        if not losses.is_waiting(mark):
+                self.losses.note_school(unit, self._count_missing(unit, staff, loss, is_doubtful=is_doubtful))
+        if not self.losses.is_waiting(mark):
             self._drop(list(self._kept(mark)))
 
     def _note(self, key: bytes, *words: bytes | str) -> None:
         with self.access.database.transaction():
-            self.access.losses.add_fact(key, *words)
+            self.losses.add_fact(key, *words)
 
     def _report(self, loss: Loss, author: Author, hour: int) -> LossReport:
         """Build the loss report for a member of staff. Only clerks learn of suspended erasures."""
-        losses = self.access.losses
         scopes = self.access.admission().scopes_of(author)
         units = self._clerk_at(scopes)
         for unit in sorted(units):  # a school that is not listed may have got its first clerk since
-            if unit not in losses.waiting and losses.is_waiting(mark_of(unit)):
+            if unit not in self.losses.waiting and self.losses.is_waiting(mark_of(unit)):
                 self._settle_school(unit, hour)
         acts = self.access.erasures_asked(map(mark_of, units))
-        suspended = losses.suspended(acts)
+        suspended = self.losses.suspended(acts)
         pupils = {act.pseudonym for act in acts if act.hash in suspended and self._hides_records(act)}
         return LossReport(
             loss=loss.id,
             day=loss.day,
-            must_resend=int(not losses.has_fact(author.key, _RESENT)),
-            waits=int(any(scope.unit in losses.waiting for scope in scopes)),
+            must_resend=int(not self.losses.has_fact(author.key, _RESENT)),
+            waits=int(any(scope.unit in self.losses.waiting for scope in scopes)),
             suspended=tuple(sorted(pupils)),
             reason=loss.reason or "",
         )
@@ -191,7 +195,7 @@ class CatchingUp:
 
     def _take(self, resend: Resend, asked: Envelope, author: Author, loss: Loss, hour: int) -> ResendAnswer:
         """Record resent requests that the node has lost, store those that fail, and apply erasure proofs."""
-        if self.access.losses.has_fact(asked.key, _RESENT):
+        if self.losses.has_fact(asked.key, _RESENT):
             raise _refused(
                 Sentence("the holder of this key has already finished resending requests after the data loss")
             )
@@ -199,14 +203,13 @@ class CatchingUp:
         for first, second in parsed:
             _check_own(asked, first, second)
         scopes = self.access.admission().scopes_of(author)
-        erasures = RepeatedErasures(access=self.access)
         unrecorded = []
         for index, (first, second) in enumerate(parsed):
             if self._is_recorded(first, second, hour):
                 continue
             is_own = any(may_confirm(scope, pseudonym_of(first)) for scope in scopes)
             if is_own and _is_undo(first):
-                erasures.note_undo(first)
+                self.repeated_erasures.note_undo(first)
             if day_number(first.day) + DAYS_TO_CONFIRM + 1 < loss.since:  # the backup knew the outcome
                 continue
             if second is not None or not _needs_confirmation(
@@ -217,13 +220,13 @@ class CatchingUp:
                 self._keep(resend.requests[index])
         for proof in resend.proofs:
             if any(may_confirm(scope, proof.pseudonym) for scope in scopes):
-                erasures.add_proof(proof)
+                self.repeated_erasures.add_proof(proof)
         return ResendAnswer(open=tuple(unrecorded))
 
     def _is_recorded(self, first: Envelope, second: Envelope | None, hour: int) -> bool:
         """Record a request unless the node has it; return False if a rule refuses the request."""
         try:
-            PaperRequests(access=self.access).write_again(first, second, hour)
+            self.paper.write_again(first, second, hour)
         except Refused:
             return False
         return True
@@ -241,7 +244,7 @@ class CatchingUp:
         first, second = request.envelopes()
         school = self.access.data_keys.school_tag(pseudonym_of(first), _KEPT)
         has_room = len(table.data_keys("school = ?", school)) < OPEN_MAX
-        if has_room and self.access.losses.is_waiting(pseudonym_of(first)):
+        if has_room and self.losses.is_waiting(pseudonym_of(first)):
             with self.access.database.transaction():
                 table.add((b"", codec.dump(request)), request=(second or first).id, school=school)
 
@@ -260,11 +263,10 @@ class CatchingUp:
     # The staff for whom a school waits.
 
     def _member(self, key: bytes, loss: Loss) -> _StaffMember:
-        sequencer = self.access.sequencer
-        grants = sequencer.state.authority.grants.get(key, ())
-        revoked = sequencer.state.authority.revoked.get(key)
+        grants = self.sequencer.state.authority.grants.get(key, ())
+        revoked = self.sequencer.state.authority.revoked.get(key)
         openings = [self.access.bodies.scopes.opening(placed.grant.scope) for placed in grants]
-        is_gone = revoked is not None and sequencer.leaf_at(revoked).day < loss.since
+        is_gone = revoked is not None and self.sequencer.leaf_at(revoked).day < loss.since
         earlier = (placed.grant for placed in grants if placed.place < loss.place)
         return _StaffMember(
             key=key,
@@ -276,7 +278,7 @@ class CatchingUp:
     def _blocks_all_schools(self, member: _StaffMember) -> bool:
         """Return whether all schools must wait for a key to resend, because its school is unknown."""
         may_be_anywhere = member.is_awaited and member.is_unknown
-        return may_be_anywhere and not self.access.losses.has_fact(member.key, _RESENT)
+        return may_be_anywhere and not self.losses.has_fact(member.key, _RESENT)
 
     def _count_missing(
         self, unit: str, staff: Sequence[_StaffMember], loss: Loss, *, is_doubtful: bool
@@ -289,7 +291,7 @@ class CatchingUp:
         # One key that still blocks all schools is enough here. The next `settle` corrects the number.
         while unknown and not self._blocks_all_schools(self._member(key := next(iter(unknown)), loss)):
             unknown.remove(key)
-        has_resent = self.access.losses.has_fact
+        has_resent = self.losses.has_fact
         clerks = list[bytes]()
         awaited = list[bytes]()
         for member in staff:
@@ -318,7 +320,7 @@ class CatchingUp:
         mark = mark_of(unit)
         if not any(may_confirm(scope, mark) for scope in admission.scopes_of(author)):
             raise _refused(Sentence("only staff of the organisation can see and confirm its slips"))
-        if not self.access.losses.is_waiting(mark):
+        if not self.losses.is_waiting(mark):
             raise _refused(
                 Sentence("this organisation's slips are working again, so there is nothing to confirm")
             )
@@ -341,18 +343,17 @@ class CatchingUp:
 
         The answer says whether the school is still recovering.
         """
-        losses = self.access.losses
         mark = mark_of(unit)
         rights = list[list[Scope]]()
         for key in self.access.keys_at([unit]):
             author = self.access.judge_key(key, hour // _HOURS_A_DAY)
-            if not isinstance(author, Violation) and losses.has_fact(key, _LISTED, unit, digest):
+            if not isinstance(author, Violation) and self.losses.has_fact(key, _LISTED, unit, digest):
                 scopes = self.access.admission().scopes_of(author)
                 rights.append([scope for scope in scopes if may_confirm(scope, mark)])
         if sum(map(bool, rights)) >= 2 and any(self._is_clerk(scope) for own in rights for scope in own):
-            losses.note_school(unit, 0)
+            self.losses.note_school(unit, 0)
             self._settle_school(unit, hour)
-        return {"waits": int(losses.is_waiting(mark))}
+        return {"waits": int(self.losses.is_waiting(mark))}
 
 
 def _check_own(asked: Envelope, first: Envelope, second: Envelope | None) -> None:

@@ -21,7 +21,6 @@ from ledger.records.record import Record
 from ledger.records.requests import Envelope
 from node.admin.folder.cards import CardChanges, next_card
 from node.directory.banned_keys import ban_keys
-from node.records.erasure.erasure_proofs import ErasureProofs
 from node.records.family.paper import DAYS_TO_RESEND
 from node.records.store.losses import Loss
 from pledger.protocol.signed_request import OfStaff, ask_erasure_proofs, ask_news
@@ -354,6 +353,6 @@ def test_no_proof_destroys_the_record_that_a_pupil_has_left(story: Story, parent
     deputy = story.office.deputy
     confirmed = deputy.sign(OfStaff(name=CONFIRM, arguments={"request": withdrawal.hash}))
     story.restore(1)
-    proofs = ErasureProofs(access=story.school.node.records.requests.access)
+    proofs = story.school.node.records.requests.erasure_proofs
     send_proof(deputy, proofs._proof(PUPIL, [withdrawal], (confirmed.raw, confirmed.signature)))
     assert story.school.node.stores.bodies.state(leaving.hash) == "held"

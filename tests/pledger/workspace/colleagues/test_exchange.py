@@ -258,7 +258,7 @@ def test_a_colleague_with_a_log_key_plants_nothing(clerk: Clerk, colleague: Cler
         def origin(self: Recovery, asker: Author, _: bytes) -> dict[str, Any]:
             answer = honest_origin(self, asker, true.records[0].hash)
             grants = self.access.grants_at(key(by).public_key, {UNIT})
-            leaves = [[self.access.sequencer.leaf_at(placed.place).raw, scope] for placed, scope in grants]
+            leaves = [[self.sequencer.leaf_at(placed.place).raw, scope] for placed, scope in grants]
             return {**(answer or {}), "grants": leaves}
 
         file = ColleagueFile(entries=(with_forged_receipt(true, invented, by, is_signed=is_signed),))
