@@ -121,7 +121,7 @@ class _Cutter(Generic[Branch]):
 
         certified = list(dict.fromkeys(self._certified_branches()))
         rivals = [rival.head for rival in standing.open_branches()[:1]]
-        rivals += standing.proofs_of_company()
+        rivals += standing.branches_with_other_agencies()
         for head in (standing.end, *(branch.head for branch in certified), *rivals):
             self._add_history(head)
         for branch in self._shown_branches():

@@ -126,7 +126,7 @@ class ForkJudge:
         status = self._standing.status_of(log, closed)
         kept_size = self._standing.kept_size(log)
         is_left_behind = status not in ("part", "open")
-        if self._standing.is_sealed(log.origin.era) or (is_left_behind and not kept_size):
+        if self._standing.is_ended_by_others(log.origin.era) or (is_left_behind and not kept_size):
             log.found.downgrade_rules(_LIST_RULES)
         if self._standing.limits.has_ended(log.origin.era - 1):
             # A vote has closed those branches, and a thief may have left the nodes no room for them.

@@ -183,7 +183,7 @@ class Standing:
     def is_repaired(self, era: int) -> bool:
         return era < self.settled_era or self.is_gone
 
-    def is_sealed(self, era: int) -> bool:
+    def is_ended_by_others(self, era: int) -> bool:
         return is_ended(era, self.final_heads) or era < self.certified_era
 
     # branches

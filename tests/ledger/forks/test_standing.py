@@ -1,0 +1,58 @@
+"""The example that is drawn at the head of `ledger.forks.standing` is true."""
+
+from __future__ import annotations
+
+import re
+
+from ledger.forks import standing as module
+from ledger.log.state import head_of
+from tests.support.forked_logs import (
+    MemoryBranch,
+    branches_of,
+    cut,
+    dishonest,
+    era_after,
+    forked,
+    nothing,
+    reopened,
+    replace_root,
+    standing_with,
+    work,
+)
+from tests.support.memory_ledger import Log
+
+LABELS = dict(re.findall(r"(?m)^ .* ([A-Z])  ([a-z]+)  ", module.__doc__))
+
+
+def drawn_log() -> dict[str, Log]:
+    """Build the branches of the drawing, by their letters."""
+    a, b, c = forked([2, 1, 1])
+    e = reopened([c, a], kept=head_of(c.state))
+    work(e)
+    d = cut(e)
+    work(d, 2)
+    final = head_of(e.state)
+    f = dishonest(era_after([e], final, 3), nothing(final))
+    work(f)
+    replace_root(e, final, next_era=4)
+    g = dishonest(era_after([e], final, 4), nothing(final), by="root 2")
+    work(g)
+    h = cut(g)
+    work(g)
+    work(h)
+    return {"A": a, "B": b, "C": c, "D": d, "E": e, "F": f, "G": g, "H": h}
+
+
+def test_each_branch_of_the_drawing_has_its_label() -> None:
+    logs = drawn_log()
+    counted = tuple(head_of(logs[letter].state) for letter in "CEG")
+    standing = standing_with(list(logs.values()), certified=counted)
+    closed = branches_of([logs["A"]])
+
+    def label(branch: MemoryBranch) -> str:
+        return "void" if standing.is_void(branch.head) else standing.status_of(branch, closed)
+
+    assert {letter: label(MemoryBranch(log)) for letter, log in logs.items()} == LABELS
+    assert standing.history == counted
+    assert standing.settled_era == 4
+    assert [era for era in (1, 2, 4) if standing.is_repaired(era)] == [1, 2]
