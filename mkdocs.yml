@@ -48,53 +48,53 @@ nav:
       - Tutorial: TUTORIAL.md
   - Guides:
       - School staff:
-          - The school office: STAFF.md
-          - A lost key: LOST.md
+          - The school office: guides/STAFF.md
+          - A lost key: guides/LOST.md
       - Families:
-          - Your child's portfolio: FAMILY.md
+          - Your child's portfolio: guides/FAMILY.md
       - Operators:
-          - Running a node: OPERATOR.md
-          - Your own kinds of records: OWN_KINDS.md
-          - Forks and stolen keys: ERAS.md
-          - PostgreSQL: POSTGRESQL.md
+          - Running a node: guides/OPERATOR.md
+          - Your own kinds of records: guides/OWN_KINDS.md
+          - Forks and stolen keys: guides/ERAS.md
+          - PostgreSQL: guides/POSTGRESQL.md
           - Containers: repository/docker/README.md
       - Auditors:
-          - Verifying a ledger: AUDITOR.md
+          - Verifying a ledger: guides/AUDITOR.md
       - Programmers:
-          - Python, commands and HTTP: API.md
-          - A nightly feed: FEED.md
+          - Python, commands and HTTP: guides/API.md
+          - A nightly feed: guides/FEED.md
       - Contributors:
           - Changing the code: CONTRIBUTING.md
-          - The simulator: SIMULATOR.md
+          - The simulator: reference/SIMULATOR.md
           - Reporting a weakness: SECURITY.md
   - По-русски:
       - Школе:
-          - Работа в браузере: STAFF.ru.md
-          - Потерянный ключ: LOST.ru.md
-          - Выгрузка из журнала: FEED.ru.md
+          - Работа в браузере: ru/STAFF.md
+          - Потерянный ключ: ru/LOST.md
+          - Выгрузка из журнала: ru/FEED.md
       - Семье:
-          - Портфолио ребёнка: FAMILY.ru.md
+          - Портфолио ребёнка: ru/FAMILY.md
       - Оператору:
-          - Работа узла: OPERATOR.ru.md
-          - Раздвоения и украденные ключи: ERAS.ru.md
-          - PostgreSQL: POSTGRESQL.ru.md
+          - Работа узла: ru/OPERATOR.md
+          - Раздвоения и украденные ключи: ru/ERAS.md
+          - PostgreSQL: ru/POSTGRESQL.md
       - Справочник:
-          - Команды: COMMANDS.ru.md
-          - Виды записей и правила: KINDS.ru.md
+          - Команды: ru/COMMANDS.md
+          - Виды записей и правила: ru/KINDS.md
   - Reference:
-      - Commands: COMMANDS.md
-      - Python: REFERENCE.md
-      - HTTP: HTTP_REFERENCE.md
-      - Kinds of record and rules: KINDS.md
-      - Formats: FORMAT.md
-      - Protocol: PROTOCOL.md
+      - Commands: reference/COMMANDS.md
+      - Python: reference/REFERENCE.md
+      - HTTP: reference/HTTP_REFERENCE.md
+      - Kinds of record and rules: reference/KINDS.md
+      - Formats: reference/FORMAT.md
+      - Protocol: reference/PROTOCOL.md
       - What is stable: STABILITY.md
   - Explanations:
       - Why a record can be believed: DESIGN.md
-      - Threats: THREATS.md
-      - Promises to families: PROMISES.md
+      - Threats: reference/THREAT_LIST.md
+      - Promises to families: reference/PROMISES.md
       - Architecture: ARCHITECTURE.md
       - Decisions: adr/index.md
-      - Performance: PERFORMANCE.md
-      - Scale: SCALE.md
+      - Performance: reference/PERFORMANCE.md
+      - Scale: reference/SCALE.md
   - Changelog: repository/CHANGELOG.md

@@ -1,6 +1,6 @@
 """The client library: staff, auditors and nodes use it to talk to a ledger.
 
-Programs use only the names in ``__all__``, which docs/API.md describes. All modules below this package are
+Programs use only the names in ``__all__``, which API.md describes. All modules below this package are
 internal, and change without notice::
 
     from pledger import Fact, Workspace

@@ -58,7 +58,8 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, installed: Pa
         assert set(archive.namelist()) >= NOT_PYTHON
         assert not [name for name in archive.namelist() if name.startswith("tests/")]
         beside = {name.partition("/data/share/pledger/")[2] for name in archive.namelist()}
-        assert beside > {"prometheus/alerts.yaml", "docs/OPERATOR.md"}
+        manuals = {path.relative_to(ROOT).as_posix() for path in (ROOT / "docs").rglob("*.md")}
+        assert beside > {"prometheus/alerts.yaml", *manuals}
         assert "node/admin/server/systemd/pledger@.service" in archive.namelist()
     with tarfile.open(sdist) as archive:
         # without .dockerignore an image built from the sdist would take in the keys of docker/agencies

@@ -1,4 +1,4 @@
-# Alerts for a node. docs/OPERATOR.md says what to do about each, under the alert's name.
+# Alerts for a node. docs/guides/OPERATOR.md says what to do about each, under the alert's name.
 #   promtool check rules alerts.yaml
 groups:
   - name: pledger

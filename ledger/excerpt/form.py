@@ -1,4 +1,4 @@
-"""Defines the question about an entry, and the excerpt that answers it (docs/FORMAT.md, section 14.1).
+"""Defines the question about an entry, and the excerpt that answers it (FORMAT.md, section 14.1).
 
 An excerpt is an agency's log with nearly all leaves left out. Nobody signs it: it holds only what others have
 signed, so anybody who has the log can cut one. It proves that leaves are present, never that one is absent.

@@ -1,7 +1,7 @@
 """Holds the roster version that a user trusts, and admits only sources whose rosters contain that version.
 
 The user chooses it, by a ledger id, an invitation or her own folder. No file that is being verified has a say
-(docs/FORMAT.md, sections 12 and 12.2).
+(docs/reference/FORMAT.md, sections 12 and 12.2).
 """
 
 from __future__ import annotations

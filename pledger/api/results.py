@@ -60,7 +60,7 @@ class Problem:
     index: int | None
     """Place of the item among the arguments, from 0. None if the problem concerns the whole call."""
     code: str
-    """What is wrong, for a program: see the table in docs/API.md."""
+    """What is wrong, for a program: see the table in docs/guides/API.md."""
     text: str
     """What is wrong, in English. The wording may change, and may contain a pupil's name."""
     field: str = ""

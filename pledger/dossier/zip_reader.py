@@ -1,4 +1,4 @@
-"""Reads the ZIP of a dossier, as section 6 of docs/FORMAT.md defines it.
+"""Reads the ZIP of a dossier, as section 6 of docs/reference/FORMAT.md defines it.
 
 Python's ``zipfile`` is not used, because its versions accept different files as a ZIP. The verdict on a
 dossier must not depend on the version of Python.

@@ -1,4 +1,4 @@
-"""The oracle: the seven laws of docs/FORMAT.md, section 12.
+"""The oracle: the seven laws of docs/reference/FORMAT.md, section 12.
 
 From the verifier it takes only which branches some files prove, and how far each is cosigned. What should
 count follows from `truth`. The product's `Standing` is the thing that is judged, and never the judge.

@@ -1,4 +1,4 @@
-"""Builds the worked example of docs/FORMAT.md, section 18: a small ledger from fixed seeds.
+"""Builds the worked example of docs/reference/FORMAT.md, section 18: a small ledger from fixed seeds.
 
 ``python -m tests.docs.format_example`` writes the example into the document, and
 ``tests/docs/test_format.py`` checks that the document is up to date.
@@ -10,7 +10,6 @@ import hashlib
 import textwrap
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 from ledger.crypto import SigningKey, sealing_public_key
@@ -40,8 +39,9 @@ from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, node_hash, prove_inclusion_in, root_of
 from ledger.tlog.proof import TlogProof, format_proof
 from ledger.tlog.tiles import encode_bundle
+from tests.support.documents import document_path
 
-DOCUMENT = Path(__file__).parents[2] / "docs" / "FORMAT.md"
+DOCUMENT = document_path("FORMAT")
 BEGIN, END = "<!-- example: begin -->", "<!-- example: end -->"
 LEDGER, AGENCY, ORIGIN = "example", "school", "example/school/1"
 NEXT_ORIGIN = "example/school/2"

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from tests.support.documents import read_document
+
 ROOT = Path(__file__).parents[2]
 DOCUMENTS = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), ROOT / "docker/README.md"]
 
@@ -16,7 +18,7 @@ def named_tests(text: str) -> list[tuple[str, str]]:
 
 def missing_tests(document: str) -> list[str]:
     """Return the tests that a document of ``docs`` names and that do not exist."""
-    named = named_tests((ROOT / "docs" / document).read_text())
+    named = named_tests(read_document(document))
     assert len(named) > 30
     return [
         f"{module}::{name}"

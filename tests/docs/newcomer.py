@@ -8,10 +8,11 @@ from pathlib import Path
 
 from cli.terminal.options import now
 from pledger.i18n import Language, in_language
-from tests.support.agencies import REPOSITORY, wait_for
+from tests.support.agencies import wait_for
+from tests.support.documents import read_document
 from tests.support.terminal import Terminal
 
-TUTORIAL, ONLY_ONE_JOINS = (REPOSITORY / "docs/TUTORIAL.md").read_text("utf-8").split("## If only one agency")
+TUTORIAL, ONLY_ONE_JOINS = read_document("TUTORIAL").split("## If only one agency")
 """The last section is an alternative, which is tested with README's ledger."""
 PASSPHRASE, OUTSIDERS = "four words of my own", "what only the notary knows"
 NAMES = {"en": ("Wrenshire County Council", "St Brendan's School"), "ru": ("Отдел образования", "Школа № 7")}

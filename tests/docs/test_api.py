@@ -15,11 +15,12 @@ import pytest
 
 from pledger.workspace.recording.checks import DOUBTS
 from tests.docs.named_tests import ROOT
+from tests.support.documents import read_document
 from tests.support.ports import free_ports
 
 pytestmark = pytest.mark.usefixtures("real_clock")
 
-PAGE = (ROOT / "docs" / "API.md").read_text("utf-8")
+PAGE = read_document("API")
 
 
 def blocks(language: str) -> list[str]:

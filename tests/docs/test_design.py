@@ -13,9 +13,10 @@ from ledger.log.leaf import Leaf, parse_leaf
 from ledger.tlog.merkle import root_of
 from ledger.tlog.tiles import decode_bundle
 from tests.support.agencies import REPOSITORY
+from tests.support.documents import read_document
 from tests.support.operator_commands import say
 
-PAPER = (REPOSITORY / "docs/DESIGN.md").read_text("utf-8")
+PAPER = read_document("DESIGN")
 FILES = REPOSITORY / "tests/vectors/design"
 [LEDGER_ID] = re.findall(r"(?m)^ID=(\w+)", PAPER)
 OUTPUTS = dict(re.findall(r"(?m)^\$ pledger (.*)\n([^$`]+)", PAPER))

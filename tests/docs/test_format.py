@@ -1,4 +1,4 @@
-"""Tests that docs/FORMAT.md and docs/PROTOCOL.md agree with the code: example, rules and limits."""
+"""Tests that FORMAT.md and PROTOCOL.md agree with the code: example, rules and limits."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ from ledger.records.credential import Award, award_document, signed
 from ledger.rules import RULES
 from ledger.schema.vocabulary import LATIN, RUSSIAN
 from tests.docs import format_example
+from tests.support.documents import read_document
 
-FORMAT = format_example.DOCUMENT.read_text(encoding="utf-8")
-TEXT = FORMAT + format_example.DOCUMENT.with_name("PROTOCOL.md").read_text(encoding="utf-8")
+FORMAT = read_document("FORMAT")
+TEXT = FORMAT + read_document("PROTOCOL")
 RULE_ROW = re.compile(r"^\| `([a-z_]+\.[a-z_]+)` \| ([A-Z][A-Za-z]+) \| ([a-z]+) \| (.+) \|$", re.MULTILINE)
 LIMIT_ROW = re.compile(
     r"^\| `((?:ledger|pledger|node)[a-z_.]+)\.([A-Z_]+)` \| ([0-9]+) \| .+ \|$", re.MULTILINE
@@ -60,7 +61,7 @@ def test_each_rule_of_the_table_is_in_the_document_once() -> None:
     documented = {name: (error, fault) for name, error, fault, _ in rows}
     assert len(documented) == len(rows)
     expected = {rule.name: (rule.error.__name__, rule.fault) for rule in RULES.values()}
-    assert documented == expected, "give each rule its row in docs/FORMAT.md or docs/PROTOCOL.md"
+    assert documented == expected, "give each rule its row in FORMAT.md or PROTOCOL.md"
 
 
 def test_the_conflicts_of_the_table_are_those_of_the_document() -> None:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from functools import cache
+from pathlib import Path
 
 import pytest
 
 from pledger.i18n import LANGUAGES
-from tests.docs.guides import GUIDES, WALK, file_name, read_guide
+from tests.docs.guides import GUIDES, WALK
+from tests.support.documents import DOCS, document_path, language_of, read_document
 from tests.support.source_texts import ROOT, has_cyrillic
 from tools import texts
 
@@ -19,7 +21,7 @@ UNREAD = re.compile(r"<!--.*?-->|\]\([^)]*\)")
 """Comments, and the targets of links."""
 ENGLISH_PHRASE = re.compile(r"[A-Za-z]+(?: [a-z]+){2}")
 RUSSIAN_WORD = re.compile("[а-яё]{2,}", re.IGNORECASE)
-RUSSIAN_LINK = re.compile(r"\[[^\]]*\]\([^)]*\.ru\.md[^)]*\)")
+RUSSIAN_LINK = re.compile(r"\[[^\]]*\]\((?:[^)]*/)?ru/\w+\.md[^)]*\)")
 STRUCTURE = re.compile(
     r"^#+ |^\d+\. |^- |^\||^ +> |^```\w*|!\[|\*\*"
     r"|(?:^|`|    )pledger(?: [a-z]+)+(?=[ `\n])|(?<![\w!-])--[a-z][a-z-]*",
@@ -37,7 +39,20 @@ each_language = pytest.mark.parametrize("language", LANGUAGES)
 
 def body(guide: str, language: str) -> str:
     """Return a half without the link to the other half."""
-    return read_guide(guide, language).split("\n", 3)[3]
+    return read_document(guide, language).split("\n", 3)[3]
+
+
+def linked_files(guide: str, language: str) -> list[Path]:
+    """Return the files that a half links to."""
+    folder = document_path(guide, language).parent
+    return [(folder / link).resolve() for link in LINK.findall(body(guide, language)) if link]
+
+
+def in_english(path: Path) -> Path:
+    """Return the English version of a page or a picture."""
+    if language_of(path) == "ru":
+        return document_path(path.stem)
+    return path.with_name(path.name.replace("-ru.", "-en."))
 
 
 @cache
@@ -52,7 +67,8 @@ def labels(language: str) -> set[str]:
 @each_language
 def test_a_half_links_to_the_other_at_the_top(guide: str, language: str) -> None:
     text, other = OTHER_HALF[language]
-    assert read_guide(guide, language).splitlines()[2] == f"[{text}]({file_name(guide, other)})"
+    target = document_path(guide, other).relative_to(DOCS).as_posix()
+    assert read_document(guide, language).splitlines()[2] == f"[{text}](../{target})"
 
 
 @each_guide
@@ -62,9 +78,9 @@ def test_both_halves_have_the_same_headings_steps_and_commands(guide: str) -> No
 
 @each_guide
 def test_a_russian_half_links_to_the_same_guides_in_russian(guide: str) -> None:
-    english, russian = (LINK.findall(body(guide, language)) for language in ("en", "ru"))
-    assert [re.sub(r"\.ru(?=\.md)", "", link).replace("-ru.", "-en.") for link in russian] == english
-    assert not {file_name(name, "en") for name in GUIDES} & set(russian)
+    english, russian = linked_files(guide, "en"), linked_files(guide, "ru")
+    assert [in_english(path) for path in russian] == english
+    assert not {document_path(name) for name in GUIDES} & set(russian)
 
 
 @each_guide
@@ -78,7 +94,7 @@ def test_no_english_document_has_russian_prose() -> None:
     """Code, single letters and links to Russian documents are no prose."""
     documents = [
         ROOT / "README.md",
-        *(path for path in ROOT.glob("docs/**/*.md") if ".ru" not in path.suffixes),
+        *(path for path in ROOT.glob("docs/**/*.md") if language_of(path) == "en"),
     ]
     prose = {path.name: RUSSIAN_LINK.sub("", CODE.sub("", path.read_text("utf-8"))) for path in documents}
     assert {name: words for name, text in prose.items() if (words := RUSSIAN_WORD.findall(text))} == {}

@@ -8,16 +8,13 @@ from pathlib import Path
 import pytest
 
 from tests.docs.named_tests import DOCUMENTS, ROOT
+from tests.support.documents import language_of
 
 QUOTED = re.compile(r"(?ms)^ *```.*?^ *```|`[^`]*`|«[^»]*»|<!--.*?-->|\]\([^)]*\)|\[(?:По-русски|In English)")
 """Code, quotations, comments, the targets of links, and the link to a translation."""
 RUSSIAN_WORD = re.compile("(?i)[а-яё]{2}")
 ENGLISH_PHRASE = re.compile(r"\b(?!pledger)[A-Za-z]+(?: [a-z]+){3}")
 PICTURE = re.compile(r"!\[[^]]*\]\(([^)]*)\)")
-
-
-def language_of(document: Path) -> str:
-    return "ru" if document.name.endswith(".ru.md") else "en"
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))

@@ -1,4 +1,4 @@
-"""Follows docs/OWN_KINDS.md in a real terminal, and checks the files of kinds in README and ``examples``."""
+"""Follows OWN_KINDS.md in a real terminal, and checks the files of kinds in README and ``examples``."""
 
 from __future__ import annotations
 
@@ -10,10 +10,11 @@ import pytest
 from ledger.schema.kinds_file import compile_kinds
 from tests.docs.newcomer import Newcomer
 from tests.support.agencies import REPOSITORY
+from tests.support.documents import read_document
 from tests.support.ports import usual_ports
 from tests.support.terminal import terminal
 
-GUIDE = (REPOSITORY / "docs/OWN_KINDS.md").read_text("utf-8")
+GUIDE = read_document("OWN_KINDS")
 
 
 def blocks(page: str, language: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""The sections of docs/FORMAT.md and docs/PROTOCOL.md are numbered without gaps, and cited ones exist."""
+"""The sections of FORMAT.md and PROTOCOL.md are numbered without gaps, and cited ones exist."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from itertools import pairwise
 import pytest
 
 from tests.docs.named_tests import DOCUMENTS, ROOT
+from tests.support.documents import read_document
 
 FOLDERS = ("ledger", "pledger", "node", "cli", "tools", "examples", "tests")
 ENDINGS = {".py", ".js", ".html", ".toml", ".po", ".go"}
@@ -19,13 +20,9 @@ SECTIONS = rf"(?:[Ss]ections?|[Рр]аздел\w*)\s+({NUMBERS})"
 each_document = pytest.mark.parametrize("document", ["FORMAT", "PROTOCOL"])
 
 
-def read(document: str) -> str:
-    return (ROOT / "docs" / f"{document}.md").read_text("utf-8")
-
-
 @cache
 def sections(document: str) -> list[str]:
-    return re.findall(rf"(?m)^#+ ({NUMBER}) ", read(document))
+    return re.findall(rf"(?m)^#+ ({NUMBER}) ", read_document(document))
 
 
 def unknown(document: str, citations: list[str]) -> list[str]:
@@ -37,7 +34,7 @@ def citations_of(document: str, text: str) -> list[str]:
     """Return the sections that a text cites right before the document's name, or later in that sentence."""
     if document not in text:
         return []
-    found = re.findall(rf"{SECTIONS}\s+of\s+(?:docs/|\[)?{document}", text)
+    found = re.findall(rf"{SECTIONS}\s+of\s+(?:docs/reference/|\[)?{document}", text)
     found += re.findall(rf"{document}(?:\.md)? ({NUMBER})", text)
     for rest in re.findall(rf'(?s){document}\b(.*?)(?=\.[\s"]|\n\n|\||FORMAT|PROTOCOL|$)', text):
         found += re.findall(SECTIONS, rest)
@@ -57,7 +54,7 @@ def test_a_document_has_the_own_sections_that_it_cites(document: str) -> None:
     """They are cited by the word, in brackets, or in the last column of the limits."""
     forms = (SECTIONS, rf"\s\(({NUMBER})\)", rf"` \| \d+ \| ({NUMBER}) \|")
     for form in forms:
-        citations = re.findall(form, read(document))
+        citations = re.findall(form, read_document(document))
         assert citations
         assert unknown(document, citations) == []
 
@@ -78,8 +75,8 @@ def test_the_independent_verifier_cites_only_sections_of_the_format() -> None:
     "text",
     [
         "{}, section 7.9, specifies it.",
-        "Sections 4.1, 6 and\n7.9 of docs/{}.md",
-        "docs/{}.md has the laws (section 12), and the steps (section 7.9). See section 99 of the RFC.",
+        "Sections 4.1, 6 and\n7.9 of docs/reference/{}.md",
+        "{}.md has the laws (section 12), and the steps (section 7.9). See section 99 of the RFC.",
         "[{} 7.9](#anchor)",
     ],
 )

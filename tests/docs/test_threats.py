@@ -1,4 +1,4 @@
-"""docs/THREATS.md names tests that exist."""
+"""docs/reference/THREAT_LIST.md names tests that exist."""
 
 from __future__ import annotations
 
@@ -6,4 +6,4 @@ from tests.docs.named_tests import missing_tests
 
 
 def test_each_named_test_exists() -> None:
-    assert missing_tests("THREATS.md") == []
+    assert missing_tests("THREAT_LIST") == []

@@ -3,5 +3,5 @@
 `sequences` draws the steps, and `accidents` lets them happen in a `region` of `server` machines. `operators`
 follows the advice that `advice` finds on the screen, and `oracle` judges the end. `families` share and
 withdraw in between, and `visitors` judges that after every step. `root_thief` and `forger` are the thieves.
-docs/SIMULATOR.md says how to run the drill.
+docs/reference/SIMULATOR.md says how to run the drill.
 """

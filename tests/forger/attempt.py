@@ -34,7 +34,7 @@ DISPUTED = Verdict("disputed", 8)
 WITHDRAWN = Verdict("withdrawn", 8)
 REPLACED = Verdict("replaced", 8)
 
-# The warnings that go with the known limits of docs/THREATS.md.
+# The warnings that go with the known limits of docs/reference/THREAT_LIST.md.
 FOUNDERS = "rests on the ledger's founders"
 ONE_NODE = "No second agency has answered"
 HEARSAY = "Only one node has answered"

@@ -1,1 +1,1 @@
-"""A second verifier, written from docs/FORMAT.md alone, and its tests."""
+"""A second verifier, written from docs/reference/FORMAT.md alone, and its tests."""

@@ -1,4 +1,4 @@
-"""The independent verifier, sections 12.2, 13.4 and 14.1 of docs/FORMAT.md: the reader of an excerpt."""
+"""The independent verifier, sections 12.2, 13.4 and 14.1 of FORMAT.md: the reader of an excerpt."""
 
 from __future__ import annotations
 

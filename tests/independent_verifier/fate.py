@@ -1,4 +1,4 @@
-"""The independent verifier, section 14.4 of docs/FORMAT.md: endings, promises, and the fate of a record."""
+"""The independent verifier, section 14.4 of FORMAT.md: endings, promises, and the fate of a record."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The independent verifier, sections 1 to 6 of docs/FORMAT.md: encoding, signatures, notes, tree, files."""
+"""The independent verifier, sections 1 to 6 of FORMAT.md: encoding, signatures, notes, tree, files."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""The independent verifier, sections 7.3 and 14.2 (step 5) of docs/FORMAT.md: a record fits its kind.
+"""The independent verifier, sections 7.3 and 14.2 (step 5) of FORMAT.md: a record fits its kind.
 
-It leaves out the field rules of docs/PROTOCOL.md, and checks only where the formats of a schema differ.
+It leaves out the field rules of PROTOCOL.md, and checks only where the formats of a schema differ.
 """
 
 from __future__ import annotations

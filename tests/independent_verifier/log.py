@@ -1,4 +1,4 @@
-"""The independent verifier, sections 8 to 11 of docs/FORMAT.md: entries, leaves, and the leaf verdict."""
+"""The independent verifier, sections 8 to 11 of FORMAT.md: entries, leaves, and the leaf verdict."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The independent verifier, sections 14 and 14.2 of docs/FORMAT.md: claims, and the verdict on one record.
+"""The independent verifier, sections 14 and 14.2 of FORMAT.md: claims, and the verdict on one record.
 
 It leaves out awards.
 """

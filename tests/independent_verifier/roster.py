@@ -1,4 +1,4 @@
-"""The independent verifier, section 7 of docs/FORMAT.md: roster versions, and who must sign them."""
+"""The independent verifier, section 7 of FORMAT.md: roster versions, and who must sign them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The independent verifier, section 12.1 of docs/FORMAT.md: the standing of an agency."""
+"""The independent verifier, section 12.1 of docs/reference/FORMAT.md: the standing of an agency."""
 
 from __future__ import annotations
 

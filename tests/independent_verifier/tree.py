@@ -1,4 +1,4 @@
-"""The independent verifier, sections 12 and 13 of docs/FORMAT.md: a branch of an era, and its notes."""
+"""The independent verifier, sections 12 and 13 of FORMAT.md: a branch of an era, and its notes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A verifier of dossiers, written from docs/FORMAT.md alone; it imports nothing of ledger, node or cli.
+"""A verifier of dossiers, written from FORMAT.md alone; it imports nothing of ledger, node or cli.
 
 It shows that the document is complete: ``test_verifier`` gives both verifiers the same files. This module has
 the rosters and the report; its sibling modules have the other sections. It is short rather than

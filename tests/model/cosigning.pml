@@ -1,4 +1,4 @@
-/* One log, its lying owner, its witnesses and a reader. docs/SIMULATOR.md says what this shows, and what not.
+/* One log, its lying owner, its witnesses and a reader. docs/reference/SIMULATOR.md says what this shows, and what not.
  *
  * The owner writes any tree of leaves. Then it asks any witness to cosign any state, in any order. At any moment it
  * may hand the tree to a reader, with any of the certificates. Liars cosign everything.

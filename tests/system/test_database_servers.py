@@ -25,6 +25,7 @@ from node.store.connect import open_database, open_read_only
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import Request
 from tests.support.agencies import DEADLINE_S, Agency, Nodes, records_of, wait_for
+from tests.support.documents import read_document
 from tests.support.family_client import ask_family
 from tests.support.links import OF_FAMILY, terms
 from tests.support.memory_ledger import DAY, HOUR
@@ -34,12 +35,11 @@ from tests.support.postgres_server import STANDBY, PostgresServer
 from tests.support.remedies import ending
 from tests.support.rest import at_rest
 from tests.support.school import Parent, new_school, opened
-from tests.support.source_texts import ROOT
 
 pytestmark = pytest.mark.slow
 
 WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
-MANUAL = (ROOT / "docs/POSTGRESQL.md").read_text()
+MANUAL = read_document("POSTGRESQL")
 
 
 def parent_on(folder: Path, log: str, keys: str) -> Parent:

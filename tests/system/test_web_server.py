@@ -1,4 +1,4 @@
-"""Tests the nginx configuration of docs/OPERATOR.md with a real nginx before the node's HTTP server."""
+"""Tests the nginx configuration of OPERATOR.md with a real nginx before the node's HTTP server."""
 
 from __future__ import annotations
 

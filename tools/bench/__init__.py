@@ -1,1 +1,1 @@
-"""Benchmarks for docs/PERFORMANCE.md and docs/SCALE.md (``make bench``). No test depends on a time."""
+"""Benchmarks for PERFORMANCE.md and SCALE.md (``make bench``). No test depends on a time."""

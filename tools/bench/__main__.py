@@ -1,7 +1,7 @@
 """Runs the benchmarks: ``python -m tools.bench [--only PART] [--quick] [--scratch DIR]``.
 
 First all parts write their files, on all cores. Then the parts are measured one after the other. A whole run
-at full size writes its tables into docs/PERFORMANCE.md and docs/SCALE.md. So does a part with its own table.
+at full size writes its tables into PERFORMANCE.md and SCALE.md. So does a part with its own table.
 """
 
 from __future__ import annotations

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Sequence
 
 from tests import clock
 from tests.support.agencies import REPOSITORY
+from tests.support.documents import document_path
 from tools.bench.libsodium import CORES
 from tools.bench.measuring import Measurement, Result, Size, measure
 
@@ -32,7 +33,7 @@ def measure_aloud(works: Iterable[Measurement], size: Size) -> list[Result]:
 
 
 def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
-    """Print and return the table of the results. With ``is_kept``, write it into docs/PERFORMANCE.md too."""
+    """Print and return the table of the results. With ``is_kept``, write it into PERFORMANCE.md too."""
     rows = [HEAD, *map(_row, results)]
     columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
     head, *body = zip(*columns, strict=True)
@@ -47,13 +48,13 @@ def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
     text = "\n".join([caption, "", *lines])
     sys.stdout.write(f"{text}\n")
     if is_kept:
-        write_into("PERFORMANCE.md", marker, text)
+        write_into("PERFORMANCE", marker, text)
     return text
 
 
 def write_into(document: str, marker: str, text: str) -> None:
     """Replace the text between ``<!-- MARKER -->`` and ``<!-- /MARKER -->`` in a document."""
-    path = REPOSITORY / "docs" / document
+    path = document_path(document)
     pattern = re.compile(f"(<!-- {marker} -->\n).*(<!-- /{marker} -->)", re.DOTALL)
     filled, count = pattern.subn(lambda found: f"{found[1]}{text}\n{found[2]}", path.read_text())
     assert count == 1, f"{path} has no place marked {marker}"

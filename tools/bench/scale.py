@@ -1,4 +1,4 @@
-"""Computes the tables of docs/SCALE.md from measurements: readers, backups, audits, and a whole country."""
+"""Computes the tables of SCALE.md from measurements: readers, backups, audits, and a whole country."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ RETURNING = "a returning parent, 200 marks, two readers: "
 
 
 def publish_readers(results: Sequence[Result], *, is_kept: bool) -> None:
-    """Print what a million parents need. With ``is_kept``, write it into docs/SCALE.md too."""
+    """Print what a million parents need. With ``is_kept``, write it into docs/reference/SCALE.md too."""
     programs = {
         result.work.name.removeprefix(RETURNING): result
         for result in results
@@ -56,7 +56,7 @@ def publish_readers(results: Sequence[Result], *, is_kept: bool) -> None:
 
 
 def publish_other_logs(results: Sequence[Result], *, is_kept: bool) -> None:
-    """Print what a node pays for the others' logs. With ``is_kept``, write it into docs/SCALE.md too."""
+    """Print what a node pays for the others' logs. With ``is_kept``, write it into SCALE.md too."""
     measured = partial(_median, results)
     rows = {
         "gossip, while all logs are busy": f"{measured('a node among'):.2f} cores",
@@ -69,7 +69,7 @@ def publish_other_logs(results: Sequence[Result], *, is_kept: bool) -> None:
 
 
 def publish(results: Sequence[Result], *, is_kept: bool) -> None:
-    """Print the other two tables. With ``is_kept``, write them into docs/SCALE.md too."""
+    """Print the other two tables. With ``is_kept``, write them into docs/reference/SCALE.md too."""
     measured = partial(_median, results)
     for marker, head, rows in (
         ("limits", "computed from measurements", _limits(measured)),
@@ -88,7 +88,7 @@ def _publish(marker: str, lines: Sequence[str], *, is_kept: bool) -> None:
     text = "\n".join(lines)
     sys.stdout.write(f"\n{text}\n")
     if is_kept:
-        report.write_into("SCALE.md", marker, text)
+        report.write_into("SCALE", marker, text)
 
 
 def _hours(visit_ms: float) -> float:

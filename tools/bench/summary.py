@@ -1,14 +1,14 @@
-"""Writes the five lines with which docs/PERFORMANCE.md begins, from the figures in its tables."""
+"""Writes the five lines with which docs/reference/PERFORMANCE.md begins, from the figures in its tables."""
 
 from __future__ import annotations
 
 import re
 import sys
 
-from tests.support.agencies import REPOSITORY
+from tests.support.documents import document_path
 from tools.bench import report
 
-DOCUMENT = REPOSITORY / "docs" / "PERFORMANCE.md"
+DOCUMENT = document_path("PERFORMANCE")
 
 
 def publish(tables: str, *, is_kept: bool) -> None:
@@ -16,7 +16,7 @@ def publish(tables: str, *, is_kept: bool) -> None:
     text = summary_of(tables)
     sys.stdout.write(f"\n{text}\n")
     if is_kept:
-        report.write_into(DOCUMENT.name, "summary", text)
+        report.write_into(DOCUMENT.stem, "summary", text)
 
 
 def summary_of(tables: str) -> str:

@@ -35,7 +35,7 @@ def python_page() -> Iterator[str]:
     values = [item for item in public if item not in (*errors, *calls)]
     aliases = dict[str, object]()
     yield "# Python reference"
-    yield "All that `import pledger` exports. [API.md](API.md) shows how the calls work together."
+    yield "All that `import pledger` exports. [API.md](../guides/API.md) shows how the calls work together."
     for heading, items in {
         "Calls": calls,
         "Values": [*values, LogReport, LogProblem],
@@ -116,7 +116,7 @@ def _docstring(definition: ast.ClassDef | ast.FunctionDef) -> Iterator[str]:
 
 def _prose(text: str) -> str:
     """Return a paragraph of a docstring as one line of Markdown."""
-    return re.sub(r"docs/(\w+\.md)", r"[\1](\1)", " ".join(text.replace("``", "`").split()))
+    return re.sub(r"docs/((?:\w+/)?(\w+\.md))", r"[\2](../\1)", " ".join(text.replace("``", "`").split()))
 
 
 def http_page() -> Iterator[str]:

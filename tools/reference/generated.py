@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pledger.i18n import Language
-from tests.support.source_texts import ROOT
+from tests.support.documents import DOCS, language_of
 from tools.reference import api_pages, commands_page, kinds_page
 
-FIRST_LINES: dict[Language, str] = {
+FIRST_LINES = {
     "en": "<!-- Generated from the code by `make texts`. Do not edit. -->",
     "ru": "<!-- Этот файл создаёт из кода команда `make texts`. Не правьте его. -->",
 }
@@ -17,14 +16,14 @@ FIRST_LINES: dict[Language, str] = {
 def documents() -> dict[Path, str]:
     """Return the path and the text of each generated document."""
     pages = {
-        "COMMANDS.md": commands_page.page("en"),
-        "COMMANDS.ru.md": commands_page.page("ru"),
-        "KINDS.md": kinds_page.page("en"),
-        "KINDS.ru.md": kinds_page.page("ru"),
-        "REFERENCE.md": api_pages.python_page(),
-        "HTTP_REFERENCE.md": api_pages.http_page(),
+        "reference/COMMANDS.md": commands_page.page("en"),
+        "ru/COMMANDS.md": commands_page.page("ru"),
+        "reference/KINDS.md": kinds_page.page("en"),
+        "ru/KINDS.md": kinds_page.page("ru"),
+        "reference/REFERENCE.md": api_pages.python_page(),
+        "reference/HTTP_REFERENCE.md": api_pages.http_page(),
     }
     return {
-        ROOT / "docs" / name: "\n\n".join([FIRST_LINES["ru" if ".ru." in name else "en"], *paragraphs]) + "\n"
+        DOCS / name: "\n\n".join([FIRST_LINES[language_of(DOCS / name)], *paragraphs]) + "\n"
         for name, paragraphs in pages.items()
     }

@@ -1,7 +1,7 @@
 """Lets MkDocs build the site from Markdown that is written to be read in the repository.
 
 A link may lead to any file or folder of the repository: what is no document of ``docs`` gets a page too.
-Lists are written as CommonMark has them. ``NAME.ru.md`` is Russian. Logo and colours are the program's own.
+Lists are written as CommonMark has them. ``docs/ru`` is Russian. Logo and colours are the program's own.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def on_page_content(html: str, **_: object) -> str:
 
 def on_page_context(context: TemplateContext, page: Page, config: MkDocsConfig, **_: object) -> None:
     """Set the language of the page, and of the theme's own words on it."""
-    config.theme["language"] = "ru" if page.file.name.endswith(".ru") else "en"
+    config.theme["language"] = "ru" if page.file.src_uri.startswith("ru/") else "en"
 
 
 def on_post_page(output: str, **_: object) -> str:

@@ -353,7 +353,7 @@ def _undisputed_url(registered: str, on_card: Sequence[str]) -> str:
         raise Usage(
             "the agency was registered at {registered}, but its newest card lists {urls}. Give this node's "
             "address with --url. If your agency did not sign that card, the root key was stolen: have the "
-            "agencies replace it first (ERAS.md)",
+            "agencies replace it first (guides/ERAS.md)",
             registered=registered,
             urls=", ".join(on_card),
         )

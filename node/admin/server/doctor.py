@@ -372,7 +372,7 @@ def _public_address_findings(config: Config, now_s: int, warn: Callable[[str], N
             Sentence(
                 "this server's request to {url} reached the node from {address}. That is harmless if this "
                 'is a router. If it is a load balancer, all visitors share one rate limit: see "Behind a '
-                'load balancer" in OPERATOR.md',
+                'load balancer" in guides/OPERATOR.md',
                 url=config.url,
                 address=seen,
             )

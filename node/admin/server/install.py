@@ -245,7 +245,7 @@ def check_readers_possible(config: Config) -> None:
     if not config.log_store:
         raise Usage(
             "readers need PostgreSQL, and this node uses SQLite. Make two empty databases (see "
-            "POSTGRESQL.md), stop the node, then: pledger node store copy --log-store LOG_ADDRESS "
+            "guides/POSTGRESQL.md), stop the node, then: pledger node store copy --log-store LOG_ADDRESS "
             "--key-store KEYS_ADDRESS --dir {dir}. If the node has never run, write log_store and key_store "
             "into node.toml instead",
             shlex.quote(str(config.directory)),

@@ -2,7 +2,7 @@
 
 The first table has durable servers (`servers`). The second has hypercore, ssb-db2, git and SQLite. npm
 installs the first two of these into a temporary folder; if that fails, they are named and left out. A run at
-full size writes its tables into docs/PERFORMANCE.md.
+full size writes its tables into docs/reference/PERFORMANCE.md.
 """
 
 from __future__ import annotations

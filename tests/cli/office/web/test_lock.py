@@ -37,7 +37,7 @@ def tab(office: OfficeClient) -> Iterator[OfficeClient]:
 
 
 def test_these_pages_alone_need_no_passphrase() -> None:
-    """docs/THREATS.md says why, for each."""
+    """docs/reference/THREAT_LIST.md says why, for each."""
     assert {f"{route.method} {route.path}" for route in run.ROUTES if route.is_free} == {
         "GET ",
         "POST unlock",

@@ -36,7 +36,6 @@ from pledger.workspace.store.feed_cases import Decision, FeedCase, FeedList
 from pledger.workspace.store.subjects import read_lists
 from pledger.workspace.sync.session import Session
 from tests.clock import python_path, set_age
-from tests.docs.guides import read_guide
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.clerks import (
     NOTICE_2026,
@@ -48,6 +47,7 @@ from tests.support.clerks import (
     grant,
     live_records,
 )
+from tests.support.documents import read_document
 from tests.support.family_slips import slips_of
 from tests.support.moved_clock import MovedClock
 from tests.support.office_client import unlocked_office
@@ -58,7 +58,7 @@ from tests.support.school_ways import enrol
 pytestmark = pytest.mark.slow
 
 NIGHTS = REPOSITORY / "tests" / "vectors" / "feed"
-MANUAL = read_guide("FEED", "ru")
+MANUAL = read_document("FEED", "ru")
 """The half with this school's marks and terms."""
 TERM = {"school_year": "2026/2027", "term": "q1", "scale": "ru5", "result_type": "term"}
 PUPILS = [f"M-{number:03}" for number in range(1, 31)]
