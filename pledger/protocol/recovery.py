@@ -1,12 +1,7 @@
 """The signed requests by which a new computer gets its school's records back from the node.
 
-::
-
-    latest  {school}                    which entry did each key of my school sign last?
-    copies  {school, pseudonym, held}   return my school's records of this pupil, except those that I hold
-    origin  {record}                    prove that a member of staff has signed this record
-
-Only ``copies`` returns records. `pledger.workspace.colleagues.recovery` checks the answers.
+Of ``latest``, ``copies`` and ``origin``, only ``copies`` returns records.
+`pledger.workspace.colleagues.recovery` checks the answers.
 """
 
 from __future__ import annotations

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.support.documents import DOCS, language_of
-from tools.reference import api_pages, commands_page, kinds_page
+from tests.support.documents import DOCS, document_path, language_of, read_document
+from tools.reference import action_list, api_pages, commands_page, kinds_page
 
 FIRST_LINES = {
     "en": "<!-- Generated from the code by `make texts`. Do not edit. -->",
@@ -14,7 +14,7 @@ FIRST_LINES = {
 
 
 def documents() -> dict[Path, str]:
-    """Return the path and the text of each generated document."""
+    """Return the path and the text of each document that is generated, whole or in part."""
     pages = {
         "reference/COMMANDS.md": commands_page.page("en"),
         "ru/COMMANDS.md": commands_page.page("ru"),
@@ -23,7 +23,8 @@ def documents() -> dict[Path, str]:
         "reference/REFERENCE.md": api_pages.python_page(),
         "reference/HTTP_REFERENCE.md": api_pages.http_page(),
     }
-    return {
+    whole = {
         DOCS / name: "\n\n".join([FIRST_LINES[language_of(DOCS / name)], *paragraphs]) + "\n"
         for name, paragraphs in pages.items()
     }
+    return whole | {document_path("PROTOCOL"): action_list.with_actions(read_document("PROTOCOL"))}

@@ -1,0 +1,44 @@
+"""Writes the list of signed actions in PROTOCOL.md, from the table in `node.records.actions`."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Iterator
+
+from node.records import actions
+from node.records.actions import ACTIONS, Who
+
+BEGIN = "<!-- `make texts` writes this list from node/records/actions.py. Do not edit. -->"
+END = "<!-- End of the list. -->"
+ASKERS = {
+    Who.STAFF: "staff",
+    Who.FAMILY: "family",
+    Who.LINK_HOLDER: "link",
+    Who.OTHER_AGENCY: "other agency",
+}
+_GROUP = re.compile(r"(?m)^    # (.+)\n")
+_ROW = re.compile(r'(?m)^    #: (.+)\n    "(\w+)":')
+
+
+def with_actions(document: str) -> str:
+    """Return PROTOCOL.md with a new list between its two marks."""
+    before, _, rest = document.partition(BEGIN)
+    _, _, after = rest.partition(END)
+    return "\n\n".join([before + BEGIN, *_paragraphs(), END + after])
+
+
+def _paragraphs() -> Iterator[str]:
+    """Yield the title and the table of each group; raise `ValueError` if a row is not explained."""
+    _, _, table = inspect.getsource(actions).partition("\nACTIONS")
+    _, *titles_and_rows = _GROUP.split(table)
+    unexplained = set(ACTIONS)
+    for title, rows in zip(titles_and_rows[::2], titles_and_rows[1::2], strict=True):
+        lines = ["| action | key | what the node does |", "|---|---|---|"]
+        for text, name in _ROW.findall(rows):
+            lines.append(f"| `{name}` | {ASKERS[ACTIONS[name].who]} | {text} |")
+            unexplained.remove(name)
+        yield f"**{title}**"
+        yield "\n".join(lines)
+    if unexplained:
+        raise ValueError(f"in ACTIONS, write one line '#: What it does.' above {sorted(unexplained)}")
