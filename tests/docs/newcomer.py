@@ -34,6 +34,7 @@ class Newcomer:
             "Since when has the pupil attended this class in this school year? (YYYY-MM-DD)": str(
                 now().date()
             ),
+            "Enrolled since when? (YYYY-MM-DD)": str(now().date()),
             "Number of your choice": "1",
             "Has the family been given this notice, and do you want to sign these values?": "y",
             "Vote for version {version} of the roster?": "y",

@@ -8,7 +8,8 @@ from typing import Any
 
 import pytest
 
-from tests.support.agencies import REPOSITORY, Agency, Nodes
+from node.service.agency_files import AgencyFiles
+from tests.support.agencies import REPOSITORY, Agency, Nodes, wait_for
 from tests.support.clerks import clerk_of, grant
 from tests.support.operator_commands import founded, say
 from tests.support.remedies import ending
@@ -47,6 +48,11 @@ def vote(agency: Agency, draft_file: Path) -> None:
     signature = draft_file.with_suffix(".sig")
     say("agency", "sign", draft_file, "-o", signature, "--dir", agency.directory)
     say("agency", "post", draft_file, signature, "--dir", agency.directory)
+
+
+def adopted_version(agency: Agency) -> int:
+    with AgencyFiles(agency.config()) as files:
+        return files.state.authority.roster.version
 
 
 def test_a_ledger_keeps_its_format_until_it_votes_for_a_schema_and_voters_are_warned(tmp_path: Path) -> None:
@@ -100,4 +106,5 @@ def test_a_kind_that_no_access_record_can_name_is_reported_and_mended(
         assert "chess" in remedy.text
         remedy.type("touch empty.toml")
         vote(agency, tmp_path / "next.json")
+    wait_for(lambda: adopted_version(agency) == 2, "the node to adopt the roster")
     assert "Open" in clerk.type("portfolio", "7a-01").output
