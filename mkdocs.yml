@@ -88,10 +88,11 @@ nav:
       - Kinds of record and rules: reference/KINDS.md
       - Formats: reference/FORMAT.md
       - Protocol: reference/PROTOCOL.md
+      - All known gaps: reference/THREAT_LIST.md
       - What is stable: STABILITY.md
   - Explanations:
       - Why a record can be believed: DESIGN.md
-      - Threats: reference/THREAT_LIST.md
+      - Threats: THREATS.md
       - Promises to families: reference/PROMISES.md
       - Architecture: ARCHITECTURE.md
       - Decisions: adr/index.md
