@@ -217,11 +217,6 @@ def status_list(issuer: str, url: str, in_force: Iterable[int], valid: tuple[str
     }
 
 
-def is_award(data: bytes) -> bool:
-    """Return whether a file's first bytes look like a W3C credential in JSON, ours or a wallet's."""
-    return re.match(rb'\s*\{\s*"@context"', data) is not None
-
-
 def award_text(document: Document) -> str:
     """Return a credential as indented JSON, for a file."""
     return json.dumps(document, ensure_ascii=False, indent=1) + "\n"

@@ -55,7 +55,6 @@ class PlainLeaves:
     Rules that depend on earlier leaves are not checked yet.
     """
 
-    width: int
     prev: bytes
     hours: tuple[int, int]
     """Hour of the first leaf and of the last leaf. The hours never go back."""
@@ -119,7 +118,6 @@ def judge_plain_leaves(raws: Sequence[bytes]) -> PlainLeaves | None:
     first = headers[heads[0]]
     counts = {head: header.records_count for head, header in headers.items()}
     return PlainLeaves(
-        width=len(raws),
         prev=raws[0][4:36],
         hours=(int.from_bytes(hours[0]), int.from_bytes(hours[-1])),
         writers=frozenset(

@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from ledger.crypto import VerifyMany
 from ledger.errors import LaterLeaf, LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
-from ledger.governance.roster import Roster
 from ledger.log.leaf import Leaf
 from ledger.log.state import ChainState
 from ledger.origin import Origin, Place, parse_origin, witness_key_name
@@ -182,19 +181,18 @@ class Replicas:
             self.published.publish(origin)
         return new
 
-    def replace_void(self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany) -> bool:
+    def replace_void(self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany) -> None:
         """Set a void main branch aside, and store the first leaves of the era that counts in its place.
 
-        Return False if another pull has done so. Raise the same errors as `Replica.append_leaves`.
+        Do nothing if another pull has done so. Raise the same errors as `Replica.append_leaves`.
         """
         replica = self.index.begin_replacement(origin, pulled.leaves[0])
         if replica is None:
-            return False
+            return
         replica.append_leaves(pulled, check_signatures, lambda: self._stores.leaves.set_aside(str(origin)))
         self.index.register(replica)
         self.forks.after_new_leaves(origin)
         self.published.publish(origin)
-        return True
 
     def add_cosigned(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
         """Store the cosignatures on checkpoints of a stored log.
@@ -221,8 +219,8 @@ class Replicas:
         with self._stores.database.transaction():
             self.certification.store_cosignatures(note, lines)
 
-    def add_roster(self, pair: SignedRoster) -> Roster:
-        """Store and use the next roster version; return the roster.
+    def add_roster(self, pair: SignedRoster) -> None:
+        """Store and use the next roster version.
 
         On return the version is safe on disk. If the version is refused, raise the error and change nothing.
         """
@@ -235,7 +233,6 @@ class Replicas:
         self.index.follow_standing(self._config.agency)
         self._open_replicas()
         self.forks.forget_void()
-        return roster
 
     def note_pull_error(self, origin: Origin, source: str, error: LedgerError) -> None:
         """Note for the status why copying a log from ``source`` has failed."""

@@ -238,11 +238,6 @@ class HeadListHistory:
             self._before.popitem(last=False)
         return True
 
-    @property
-    def rows(self) -> tuple[HeadRow, ...]:
-        """The size and root of each log that this node publishes now, sorted by agency and era."""
-        return self._rows
-
     def row(self, log: tuple[str, int]) -> HeadRow | None:
         """Return the row of a log, given agency and era, or None if there is no row."""
         return self._by_log.get(log)

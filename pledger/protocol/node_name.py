@@ -65,7 +65,6 @@ class OtherCopy(Malformed):
             agency=agency,
             url=url,
         )
-        self.url = url
 
 
 class PossibleCopy(Malformed):

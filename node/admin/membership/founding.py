@@ -31,7 +31,6 @@ from pledger.protocol.procedures import fetch_json
 from pledger.workspace.store.folder import (
     KEY_FILE,
     Settings,
-    WorkspaceFolder,
     connect_workspace,
     make_workspace,
     open_workspace,
@@ -88,7 +87,7 @@ def found_ledger(
 
 def open_first_workspace(
     config: Config, clerk: FirstClerk, passphrase: str, node_passphrase: str, now: datetime.datetime
-) -> WorkspaceFolder:
+) -> None:
     """Create the founder's workspace, or reuse that of an earlier attempt, and have its key granted.
 
     Raises `Usage` if the folder has the workspace of another ledger or school.
@@ -120,7 +119,6 @@ def open_first_workspace(
         if not _is_running(config):
             _, url = stack.enter_context(temporary_node(config, node_passphrase))
         grant_key(open_agency(config.directory, url), registrar, key, clerk.scope, now, **days).index()
-    return workspace
 
 
 def _is_running(config: Config) -> bool:

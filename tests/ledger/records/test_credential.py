@@ -8,7 +8,7 @@ import pytest
 
 from ledger.crypto import SigningKey
 from ledger.errors import Malformed
-from ledger.records.credential import award_text, is_award, parse_award, proof_document, signed
+from ledger.records.credential import award_text, parse_award, proof_document, signed
 from tests.support.record_proofs import award_file
 
 DOCUMENT = {
@@ -31,7 +31,6 @@ def test_a_file_without_a_signature_may_say_nothing_but_the_proof() -> None:
     """A wallet may format the file differently."""
     bare = proof_document(b"c2sp.org/tlog-proof@v1\n")
     for text in (award_text(bare), json.dumps(bare), json.dumps(bare, indent=4)):
-        assert is_award(text.encode()[:64])
         assert parse_award(text.encode()) == (b"c2sp.org/tlog-proof@v1\n", None)
     with pytest.raises(Malformed, match="was changed, or has no signature"):
         parse_award(json.dumps(bare | {"name": "Winner"}).encode())
