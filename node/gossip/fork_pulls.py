@@ -47,18 +47,19 @@ Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
 class ForkPulls:
     """Downloads the evidence and branches of forked logs from other nodes, and stores them on this node."""
 
-    def __init__(self, replicas: Replicas, run_in_db_thread: RunInDbThread, source: str) -> None:
-        """Fetch for ``replicas`` from the node of the agency ``source``."""
+    def __init__(self, replicas: Replicas, run_in_db_thread: RunInDbThread, source: str, ask: Ask) -> None:
+        """Fetch for ``replicas`` from the node of the agency ``source``, which ``ask`` reaches."""
         self._replicas = replicas
         self._run_in_db_thread = run_in_db_thread
         self._source = source
+        self._ask = ask
 
-    async def begin_era(self, ask: Ask, origin: Origin) -> Replica | None:
+    async def begin_era(self, origin: Origin) -> Replica | None:
         """Fetch the first leaf of an era that this node lacks; return an empty copy, or None without a leaf.
 
         If the era continues a side branch that is missing here, fetch that branch first.
         """
-        opening = await ask(partial(fetch_opening, origin))
+        opening = await self._ask(partial(fetch_opening, origin))
         if opening is None:
             return None
         with suppress(MissingData):
@@ -67,61 +68,59 @@ class ForkPulls:
         reconcile = reconcile_of(parse_leaf(opening).entry)
         assert reconcile is not None, "only the kept state can be missing"
         earlier = replace(origin, era=reconcile.kept.era)
-        await self._await_kept(ask, origin, MAIN, opening)
+        await self._await_kept(origin, MAIN, opening)
         if await self._run_in_db_thread(self._replicas.forks.count, earlier):
-            await self.fetch_forks(ask, earlier)
+            await self.fetch_forks(earlier)
         return await self._run_in_db_thread(self._replicas.begin_replica, origin, opening)
 
-    async def fetch_branch(self, ask: Ask, origin: Origin, branch: str = "") -> bool:
+    async def fetch_branch(self, origin: Origin, branch: str = "") -> bool:
         """Download another node's branch of a log, and store its leaves, cosignatures and any fork evidence.
 
         Return whether a new history or checkpoint was stored.
 
         Raise an error if the history is false.
         """
-        fetched = await ask(lambda: fetch_checkpoint(origin, branch))
+        fetched = await self._ask(lambda: fetch_checkpoint(origin, branch))
         if fetched is None or not fetched[1].size:
             return False
         note, claim = fetched
         met = await self._run_in_db_thread(self._replicas.forks.compare_checkpoint, note)
         if met == "known":
-            await self._fetch_cosignatures(ask, origin, branch, note)
+            await self._fetch_cosignatures(origin, branch, note)
             return False
-        opening = await self._fetch_first_leaf(ask, origin, branch) if met == "foreign" else None
-        if opening is not None and await self._replace_void(ask, origin, branch, opening):
-            await self._fetch_cosignatures(ask, origin, branch, note)
+        opening = await self._fetch_first_leaf(origin, branch) if met == "foreign" else None
+        if opening is not None and await self._replace_void(origin, branch, opening):
+            await self._fetch_cosignatures(origin, branch, note)
             return True
         forks = self._replicas.forks
-        with_tiles = partial(self._run_with_tiles, ask, origin, branch, FetchedTiles(claim.size))
+        with_tiles = partial(self._run_with_tiles, origin, branch, FetchedTiles(claim.size))
         fork_point: ForkPoint | None
         try:
             if opening is not None:
-                fork_point = await self._run_in_db_thread(
-                    self._replicas.forks.prove_fork_at_opening, note, opening
-                )
+                fork_point = await self._run_in_db_thread(forks.prove_fork_at_opening, note, opening)
             else:
                 fork_point = await with_tiles(partial(forks.find_fork_point, note))
             if fork_point is not None:
                 claims = await with_tiles(partial(forks.claims_of, self._source, origin, branch, claim.size))
                 fork_point = replace(fork_point, claims=claims)
-            is_new = fork_point is not None and await self._pull(ask, origin, fork_point, branch, opening)
+            is_new = fork_point is not None and await self._pull(origin, fork_point, branch, opening)
         except VerificationError:
-            is_new = await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, note)
+            is_new = await self._run_in_db_thread(forks.store_unexplained_checkpoint, note)
             if not is_new:
                 raise
         if is_new:
-            await self._fetch_cosignatures(ask, origin, branch, note)
+            await self._fetch_cosignatures(origin, branch, note)
         return bool(is_new)
 
-    async def fetch_forks(self, ask: Ask, origin: Origin) -> bool:
+    async def fetch_forks(self, origin: Origin) -> bool:
         """Fetch and store what another node knows of a log's forks; return whether anything was new.
 
         That is the evidence, the unexplained checkpoints and the branches.
         Also store the cosignatures of the checkpoint that the node cosigned last.
         """
-        evidence = await ask(lambda: fetch_pieces(origin, "evidence"))
-        unexplained = await ask(lambda: fetch_pieces(origin, "unexplained"))
-        branches = await ask(lambda: fetch_branches(origin))
+        evidence = await self._ask(lambda: fetch_pieces(origin, "evidence"))
+        unexplained = await self._ask(lambda: fetch_pieces(origin, "unexplained"))
+        branches = await self._ask(lambda: fetch_branches(origin))
         count = await _try_all(
             [
                 *(
@@ -129,10 +128,10 @@ class ForkPulls:
                     for raw in evidence
                 ),
                 *(partial(self._add_unexplained, origin, raw) for raw in unexplained),
-                *(partial(self.fetch_branch, ask, origin, name) for name in branches),
+                *(partial(self.fetch_branch, origin, name) for name in branches),
             ]
         )
-        if (cosigned := await ask(lambda: fetch_cosigned(origin))) is not None:
+        if (cosigned := await self._ask(lambda: fetch_cosigned(origin))) is not None:
             with suppress(VerificationError):  # the cosigned branch is not stored here
                 await self._run_in_db_thread(self._replicas.add_cosigned, origin, [cosigned])
         return count > 0
@@ -146,23 +145,18 @@ class ForkPulls:
             )
         return await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, raw)
 
-    async def _replace_void(self, ask: Ask, origin: Origin, branch: str, opening: bytes) -> bool:
+    async def _replace_void(self, origin: Origin, branch: str, opening: bytes) -> bool:
         """Make a branch the main branch if it counts, and the stored one is void; return whether it did."""
         begun = await self._run_in_db_thread(self._replicas.index.begin_replacement, origin, opening)
         if begun is None:
             return False
-        pulled = await ask(partial(pull, begun.state, 0, branch=branch))
+        pulled = await self._ask(partial(pull, begun.state, 0, branch=branch))
         if pulled is not None:
             await self._run_in_db_thread(self._replicas.replace_void, origin, pulled, verify_many)
         return True
 
     async def _run_with_tiles(
-        self,
-        ask: Ask,
-        origin: Origin,
-        branch: str,
-        tiles: FetchedTiles,
-        read: Callable[[FetchedTiles], Result],
+        self, origin: Origin, branch: str, tiles: FetchedTiles, read: Callable[[FetchedTiles], Result]
     ) -> Result:
         """Run a function that reads the hash tree of another node's branch, fetching tiles as needed."""
         while True:
@@ -170,29 +164,27 @@ class ForkPulls:
                 return await self._run_in_db_thread(read, tiles)
             except MissingTile as missing:
                 tile = missing.tile
-            await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
+            await self._ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
 
-    async def _fetch_first_leaf(self, ask: Ask, origin: Origin, branch: str) -> bytes:
-        opening: bytes | None = await ask(lambda: fetch_opening(origin, branch))
+    async def _fetch_first_leaf(self, origin: Origin, branch: str) -> bytes:
+        opening: bytes | None = await self._ask(lambda: fetch_opening(origin, branch))
         if opening is None:
             raise VerificationError(
                 "the other node has a checkpoint of {origin}, but not the log's first entry, which is "
                 "needed to verify the signature",
                 origin,
             )
-        await self._await_kept(ask, origin, branch, opening)
+        await self._await_kept(origin, branch, opening)
         return opening
 
-    async def _await_kept(self, ask: Ask, origin: Origin, branch: str, opening: bytes) -> None:
+    async def _await_kept(self, origin: Origin, branch: str, opening: bytes) -> None:
         """Claim room for the state that a branch's opening keeps."""
-        if origin.era > 1 and (fetched := await ask(partial(fetch_checkpoint, origin, branch))):
+        if origin.era > 1 and (fetched := await self._ask(partial(fetch_checkpoint, origin, branch))):
             size = fetched[1].size
             claim_room = partial(self._replicas.forks.await_kept, self._source, origin, opening, size)
-            await self._run_with_tiles(ask, origin, branch, FetchedTiles(size), claim_room)
+            await self._run_with_tiles(origin, branch, FetchedTiles(size), claim_room)
 
-    async def _pull(
-        self, ask: Ask, origin: Origin, fork_point: ForkPoint, branch: str, opening: bytes | None
-    ) -> bool:
+    async def _pull(self, origin: Origin, fork_point: ForkPoint, branch: str, opening: bytes | None) -> bool:
         """Download and store a branch's leaves from the fork point on, or from the end of the stored part.
 
         Return whether new leaves were stored.
@@ -201,23 +193,23 @@ class ForkPulls:
         copies = self._replicas.index
         if not fork_point.is_new_branch and fork_point.parent == MAIN:
             with suppress(Refused):  # an invalid leaf goes on a side branch, because a repair may close it
-                return branch != MAIN and await self._extend_main(ask, origin, branch)
+                return branch != MAIN and await self._extend_main(origin, branch)
         elif not fork_point.is_new_branch:
             parent = await self._run_in_db_thread(copies.branch, origin, fork_point.parent)
-            return await self._extend_branch(ask, parent, parent.append_leaves, branch, fork_point.claims)
+            return await self._extend_branch(parent, parent.append_leaves, branch, fork_point.claims)
         if fork_point.start == 0 and opening is None:
-            opening = await self._fetch_first_leaf(ask, origin, branch)
+            opening = await self._fetch_first_leaf(origin, branch)
         state, held_bytes = await self._run_in_db_thread(forks.start_of, origin, fork_point, opening)
-        pulled = await ask(lambda: pull(state, held_bytes, branch=branch))
+        pulled = await self._ask(lambda: pull(state, held_bytes, branch=branch))
         if pulled is None:
             return False
         replica = await self._run_in_db_thread(forks.store_branch, origin, fork_point, pulled, verify_many)
         if replica is None:  # a branch beyond the limits is no news, or the node would ask again at once
             return False
-        await self._extend_branch(ask, replica, replica.append_leaves, branch, fork_point.claims)
+        await self._extend_branch(replica, replica.append_leaves, branch, fork_point.claims)
         return True
 
-    async def _extend_main(self, ask: Ask, origin: Origin, branch: str) -> bool:
+    async def _extend_main(self, origin: Origin, branch: str) -> bool:
         """Extend this node's main branch with leaves from a side branch of another node.
 
         That node saw the other history first, so it stores this node's main branch as a side branch.
@@ -225,11 +217,10 @@ class ForkPulls:
         copy = self._replicas.replica_of(origin)
         if copy is None:  # only this node itself continues its own log
             return False
-        return await self._extend_branch(ask, copy, partial(self._replicas.append_leaves, origin), branch)
+        return await self._extend_branch(copy, partial(self._replicas.append_leaves, origin), branch)
 
     async def _extend_branch(
         self,
-        ask: Ask,
         replica: Replica,
         append_leaves: Callable[..., int],
         branch: str,
@@ -252,20 +243,20 @@ class ForkPulls:
             if state.size == size_before:
                 break
             size_before = state.size
-            pulled = await ask(partial(pull, state, held_bytes, branch=branch))
+            pulled = await self._ask(partial(pull, state, held_bytes, branch=branch))
             if pulled is None:
                 break
             new += await self._run_in_db_thread(append_leaves, pulled, verify_many)
         await self._run_in_db_thread(self._replicas.forks.after_new_leaves, replica.origin)
         return new > 0
 
-    async def _fetch_cosignatures(self, ask: Ask, origin: Origin, branch: str, note: bytes) -> None:
+    async def _fetch_cosignatures(self, origin: Origin, branch: str, note: bytes) -> None:
         """Fetch and store the cosignatures on a branch.
 
         They matter because a new era continues the branch with most of them.
         """
         versions = await self._run_in_db_thread(self._replicas.certification.later_versions, note)
-        certified = await ask(lambda: pull_certified(origin, versions, branch))
+        certified = await self._ask(lambda: pull_certified(origin, versions, branch))
         await self._run_in_db_thread(self._replicas.add_cosigned, origin, [note, *certified])
 
 

@@ -79,8 +79,8 @@ async def call(function: Callable[..., Any], *arguments: object) -> Any:
 
 def look(node: Node, source: Source) -> bool:
     """Meet a peer that shows another history."""
-    pulls = ForkPulls(node.replicas, call, "liar")
-    return asyncio.run(pulls.fetch_branch(lambda work: call(run_on_files, work(), source), OWNER))
+    pulls = ForkPulls(node.replicas, call, "liar", lambda work: call(run_on_files, work(), source))
+    return asyncio.run(pulls.fetch_branch(OWNER))
 
 
 def planned(node: Node) -> repair.PlannedEra:
@@ -165,9 +165,10 @@ def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Nod
     log = opened(agency)
     take_all(node, MemorySource(log.files()))
     files = {f"log/district/1/evidence/{number}": _two_openings(log, 2 + number) for number in range(64)}
-    pulls, source = ForkPulls(node.replicas, call, "liar"), MemorySource(files)
+    source = MemorySource(files)
+    pulls = ForkPulls(node.replicas, call, "liar", lambda work: call(run_on_files, work(), source))
     with suppress(LedgerError):
-        asyncio.run(pulls.fetch_forks(lambda work: call(run_on_files, work(), source), OWNER))
+        asyncio.run(pulls.fetch_forks(OWNER))
     assert not node.replicas.forks.evidence.origins()
 
 

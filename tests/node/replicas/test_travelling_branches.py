@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -57,8 +58,11 @@ def show(net: Net, name: str, log: Log, source: str = "liar") -> None:
     """Let a node fetch a log as the main branch of ``source``."""
     peer = net.peers[name]
     files = MemorySource(log.files())
-    pulls = ForkPulls(peer.node.replicas, peer.run_in_db_thread, source)
-    net.run(pulls.fetch_branch(lambda steps: peer.run_in_thread(run_on_files, steps(), files), FIRST))
+
+    async def ask(procedure: Callable[[], Any]) -> Any:
+        return await peer.run_in_thread(run_on_files, procedure(), files)
+
+    net.run(ForkPulls(peer.node.replicas, peer.run_in_db_thread, source, ask).fetch_branch(FIRST))
 
 
 def holds(net: Net, name: str, log: Log) -> bool:
