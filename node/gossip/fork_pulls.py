@@ -24,7 +24,6 @@ from node.replicas.replica import Replica, fetch_opening, pull, pull_certified
 from node.replicas.replicas import Replicas
 from node.store.logs import MAIN
 from node.turns import RunInDbThread
-from pledger.base.workers import verify_many
 from pledger.protocol.messages import Procedure, Unreachable
 from pledger.protocol.procedures import (
     FetchedTiles,
@@ -152,7 +151,7 @@ class ForkPulls:
             return False
         pulled = await self._ask(partial(pull, begun.state, 0, branch=branch))
         if pulled is not None:
-            await self._run_in_db_thread(self._replicas.replace_void, origin, pulled, verify_many)
+            await self._run_in_db_thread(self._replicas.replace_void, origin, pulled)
         return True
 
     async def _run_with_tiles(
@@ -203,7 +202,7 @@ class ForkPulls:
         pulled = await self._ask(lambda: pull(state, held_bytes, branch=branch))
         if pulled is None:
             return False
-        replica = await self._run_in_db_thread(forks.store_branch, origin, fork_point, pulled, verify_many)
+        replica = await self._run_in_db_thread(forks.store_branch, origin, fork_point, pulled)
         if replica is None:  # a branch beyond the limits is no news, or the node would ask again at once
             return False
         await self._extend_branch(replica, replica.append_leaves, branch, fork_point.claims)
@@ -246,7 +245,7 @@ class ForkPulls:
             pulled = await self._ask(partial(pull, state, held_bytes, branch=branch))
             if pulled is None:
                 break
-            new += await self._run_in_db_thread(append_leaves, pulled, verify_many)
+            new += await self._run_in_db_thread(append_leaves, pulled)
         await self._run_in_db_thread(self._replicas.forks.after_new_leaves, replica.origin)
         return new > 0
 

@@ -20,7 +20,6 @@ from node.replicas.replicas import Replicas
 from node.store.log_state import StoredBranch
 from node.store.log_stores import LogStores
 from node.store.logs import MAIN
-from pledger.base.workers import verify_many
 from pledger.protocol.upload import STRANGER_BYTES_MAX
 
 PART_BYTES = STRANGER_BYTES_MAX // 4
@@ -95,11 +94,11 @@ def _store_leaves(
     forks = replicas.forks
     if new.start < stores.leaves.size(str(origin), parent):
         fork_point = ForkPoint(parent=parent, start=new.start)
-        return forks.store_branch(origin, fork_point, new, verify_many) is not None
+        return forks.store_branch(origin, fork_point, new) is not None
     if parent == MAIN:
-        return replicas.append_leaves(origin, new, verify_many) > 0
+        return replicas.append_leaves(origin, new) > 0
     if not forks.has_room(origin, parent):
         return False
-    replicas.index.branch(origin, parent).append_leaves(new, verify_many)
+    replicas.index.branch(origin, parent).append_leaves(new)
     forks.after_new_leaves(origin)
     return True

@@ -17,7 +17,6 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice, zip_longest
 
-from ledger.crypto import VerifyMany
 from ledger.errors import Malformed, MissingData, Refused, VerificationError, Violation
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, format_tree_path, transition_file
@@ -35,7 +34,7 @@ from node.replicas.certification import check_history, log_key
 from node.store.database import Database
 from node.store.log_state import BranchPrefix, StoredLogs, stored_leaf
 from node.store.logs import MAIN, LogStore, StoredLeaf
-from pledger.base.workers import judge_soon
+from pledger.base.workers import judge_soon, verify_many
 from pledger.protocol.messages import Procedure
 from pledger.protocol.procedures import fetch_checkpoint, fetch_consistency, fetch_file, fetch_leaves
 
@@ -185,12 +184,7 @@ class Replica:
         size = self.state.size
         return self._store.bundle_offset(str(self.origin), size, self.branch) if size else 0
 
-    def append_leaves(
-        self,
-        pulled: PulledLeaves,
-        check_signatures: VerifyMany,
-        in_transaction: Callable[[], None] = lambda: None,
-    ) -> int:
+    def append_leaves(self, pulled: PulledLeaves, in_transaction: Callable[[], None] = lambda: None) -> int:
         """Judge and store fetched leaves, and return the number of new leaves.
 
         ``in_transaction`` runs at the start of the transaction, to write more data. Raise `Refused` for an
@@ -200,7 +194,7 @@ class Replica:
         if pulled.start != self.state.size:
             return 0  # another pull has stored these leaves already
         self._check_versions(pulled)
-        state, leaves = self._extend(pulled, check_signatures)
+        state, leaves = self._extend(pulled)
         key = log_key(state)
         if key is None:
             raise MissingData("the first entry of {origin} has not been received yet", self.origin)
@@ -229,9 +223,7 @@ class Replica:
             self._check_root(replace(self.state, tree=tree), checkpoint, pulled.consistency)
         check_version(later)
 
-    def _extend(
-        self, pulled: PulledLeaves, check_signatures: VerifyMany
-    ) -> tuple[ChainState, list[StoredLeaf]]:
+    def _extend(self, pulled: PulledLeaves) -> tuple[ChainState, list[StoredLeaf]]:
         """Judge the leaves bundle by bundle; return the new state and the leaves to store.
 
         A bundle that the fast path has accepted as a whole is not judged again leaf by leaf.
@@ -246,7 +238,7 @@ class Replica:
                 leaves += _plain_leaves(state.size, part, plain_leaves)
                 state = plain_state
             else:
-                state, judged = self._judge_leaves(state, part, check_signatures, new)
+                state, judged = self._judge_leaves(state, part, new)
                 leaves += [stored_leaf(*pair) for pair in zip(judged, part, strict=True)]
             new |= {leaf.entry_id for leaf in leaves[-len(part) :] if leaf.entry_id is not None}
         return state, leaves
@@ -266,7 +258,7 @@ class Replica:
         return extend_plain(state, plain_leaves)
 
     def _judge_leaves(
-        self, state: ChainState, raws: Sequence[bytes], check_signatures: VerifyMany, new: set[bytes]
+        self, state: ChainState, raws: Sequence[bytes], new: set[bytes]
     ) -> tuple[ChainState, list[JudgedLeaf]]:
         """Judge leaf by leaf; return the new state and the verdicts.
 
@@ -277,7 +269,7 @@ class Replica:
         def is_seen(entry_id: bytes) -> bool:
             return entry_id in new or self._has_entry(entry_id)
 
-        state, judged = extend(state, raws, is_seen, check_signatures)
+        state, judged = extend(state, raws, is_seen, verify_many)
         violations = [violation for leaf in judged for violation in leaf.violations]
         refusals = [violation for violation in violations if violation.rule.error is not MissingData]
         if refusals and (self.branch == MAIN or any(map(_breaks_the_chain, refusals))):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ledger.crypto import VerifyMany
 from ledger.errors import LaterLeaf, LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
 from ledger.log.leaf import Leaf
@@ -144,9 +143,7 @@ class Replicas:
         replica = self.index.of(origin)
         return replica or self.index.begin_within_bounds(origin, opening)
 
-    def append_leaves(
-        self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany, begun: Replica | None = None
-    ) -> int:
+    def append_leaves(self, origin: Origin, pulled: PulledLeaves, begun: Replica | None = None) -> int:
         """Store and publish the fetched leaves of a log; return the number of new leaves.
 
         ``begun`` is the copy of an era of which nothing is stored yet. Raise the same errors as
@@ -165,7 +162,7 @@ class Replicas:
                 self._own.gate.stopped or "the log was recovered from other agencies",
                 origin.era,
             )
-        new = replica.append_leaves(pulled, check_signatures)
+        new = replica.append_leaves(pulled)
         if replica is self._own_replica:
             self._own.note_fetched_back(replica.state.size)
         if new and replica is begun:
@@ -181,7 +178,7 @@ class Replicas:
             self.published.publish(origin)
         return new
 
-    def replace_void(self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany) -> None:
+    def replace_void(self, origin: Origin, pulled: PulledLeaves) -> None:
         """Set a void main branch aside, and store the first leaves of the era that counts in its place.
 
         Do nothing if another pull has done so. Raise the same errors as `Replica.append_leaves`.
@@ -189,7 +186,7 @@ class Replicas:
         replica = self.index.begin_replacement(origin, pulled.leaves[0])
         if replica is None:
             return
-        replica.append_leaves(pulled, check_signatures, lambda: self._stores.leaves.set_aside(str(origin)))
+        replica.append_leaves(pulled, lambda: self._stores.leaves.set_aside(str(origin)))
         self.index.register(replica)
         self.forks.after_new_leaves(origin)
         self.published.publish(origin)

@@ -17,7 +17,6 @@ from ledger.origin import Head, Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from node.gossip.cosigning import format_add_checkpoint
 from node.replicas.replica import PulledLeaves
-from pledger.base.workers import verify_many
 from pledger.protocol.heads import decode_head_list, digest_of, encode_head_list
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.procedures import format_names
@@ -396,9 +395,7 @@ def test_an_era_whose_opening_drops_an_entry_is_not_kept(net: Net) -> None:
     [shown] = false.shown
     replica = node.replicas.begin_replica(SECOND, shown.leaves[0])
     pulled = PulledLeaves(note=shown.note, start=0, leaves=shown.leaves)
-    net.run(
-        net.peers[OWNER].run_in_db_thread(node.replicas.append_leaves, SECOND, pulled, verify_many, replica)
-    )
+    net.run(net.peers[OWNER].run_in_db_thread(node.replicas.append_leaves, SECOND, pulled, replica))
     planned_era = plan(net)
     assert planned_era.origin.era == 3 and planned_era.plan.reconcile.kept == kept
     assert [leaf.header.entry_id for leaf in planned_era.plan.lists.moved] == made

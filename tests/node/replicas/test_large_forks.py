@@ -21,7 +21,6 @@ from node.reconcile import repair
 from node.replicas.forks import BRANCHES_MAX
 from node.replicas.replica import pull
 from node.service.node import Node
-from pledger.base.workers import verify_many
 from tests.support.agencies import Agency, found_agencies
 from tests.support.big_log import fill
 from tests.support.forked_logs import cut, work
@@ -69,7 +68,7 @@ def take_all(node: Node, source: Source) -> None:
     replica = node.replicas.replica_of(OWNER)
     assert replica is not None
     while pulled := run_on_files(pull(replica.state, replica.held_bytes()), source):
-        if not node.replicas.append_leaves(OWNER, pulled, verify_many):
+        if not node.replicas.append_leaves(OWNER, pulled):
             break
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ledger import crypto
 from ledger.governance.events import format_governance
 from ledger.governance.quorum import parse_card_entries
 from node.replicas.replica import PulledLeaves
@@ -29,7 +28,7 @@ def test_a_thief_cannot_make_the_owners_node_show_his_card_by_pinning_it(tmp_pat
         leaves = tuple(stolen.leaves)
         pulled = PulledLeaves(note=stolen.checkpoint(), start=0, leaves=leaves)
         begun = replicas.begin_replica(stolen.origin, leaves[0])
-        assert replicas.append_leaves(stolen.origin, pulled, crypto.verify_many, begun)
+        assert replicas.append_leaves(stolen.origin, pulled, begun)
 
         shown = parse_card_entries(replicas.card_entries(), world.roster, world.ledger_id)
         assert shown["district"].card.origin == str(agency.origin)

@@ -13,7 +13,6 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from ledger import crypto
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.log.layout import bytes_max, parse_tree_path
 from ledger.origin import Origin
@@ -71,7 +70,7 @@ class ReplicaUnderTest:
         """Pull and store once. Return the number of new leaves, or None if the peer lacks the log."""
         procedure = pull(self.replica.state, self.replica.held_bytes(), bundles)
         pulled = drive(procedure, answer)
-        return None if pulled is None else self.replica.append_leaves(pulled, crypto.verify_many)
+        return None if pulled is None else self.replica.append_leaves(pulled)
 
     def content(self) -> list[Any]:
         tables = ("branch", "leaf", "node", "entry_place", "governance", "checkpoint")
@@ -127,9 +126,9 @@ def test_of_two_pulls_of_the_same_leaves_the_slower_one_stores_nothing(copy: Rep
     """Two peers are asked at the same time."""
     state, peer = copy.replica.state, peer_of(grown(3))
     pulled = [drive(pull(state, 0), peer) for _ in range(2)]
-    assert copy.replica.append_leaves(pulled[0], crypto.verify_many) == copy.replica.state.size == 5
+    assert copy.replica.append_leaves(pulled[0]) == copy.replica.state.size == 5
     before = copy.content()
-    assert copy.replica.append_leaves(pulled[1], crypto.verify_many) == 0
+    assert copy.replica.append_leaves(pulled[1]) == 0
     assert copy.content() == before
 
 

@@ -24,7 +24,6 @@ from node.replicas.replica import PulledLeaves
 from node.service.node import Node
 from node.service.status import routes_of
 from node.witness.witness import parse_add_checkpoint
-from pledger.base.workers import verify_many
 from pledger.protocol.heads import decode_head_list
 from pledger.protocol.messages import Request
 from pledger.protocol.procedures import fetch_cards, fetch_file, fetch_json
@@ -72,7 +71,7 @@ def test_a_thousand_agencies_found_a_ledger_and_a_node_holds_all_logs(tmp_path: 
     assert len(decode_head_list(_heads(node)).rows) == AGENCIES_MAX, "all logs but one are empty"
     for name in SHORTEST[1:]:
         log = agency.world.logs[name]
-        node.replicas.append_leaves(log.origin, _opened(log), verify_many)
+        node.replicas.append_leaves(log.origin, _opened(log))
     adopt = node.witnessing.adopt_if_due(0, HOUR)
     assert adopt is not None and all(adopt.cards.values())
     _certify(node, agency.world)
