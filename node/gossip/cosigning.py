@@ -31,6 +31,7 @@ from node.gossip.clock_check import NodeClock
 from node.gossip.head_server import HeadServer
 from node.gossip.peer_client import PeerClient
 from node.gossip.pull_schedule import Backoff, loop_time, retry_after_s
+from node.loops import wait_at_most
 from node.own_log.gate import Action
 from node.own_log.own_log import OwnLog
 from node.replicas.certification import is_good
@@ -328,10 +329,7 @@ class Cosigning:
                     for agency, peer in self._due_witnesses(pending, loop_time()):
                         peer.is_busy = True
                         group.create_task(self._ask(agency, peer, pending))
-                # not wait_for: before Python 3.12 it loses a cancellation that comes with the event
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(self._pause_s(pending, loop_time())):
-                        await self._woken.wait()
+                await wait_at_most(self._pause_s(pending, loop_time()), self._woken)
 
     async def _choose(self, at: float) -> PendingCheckpoint | None:
         """Select the checkpoint to gather cosignatures for, or None; note why a cosignature is missing."""

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 
 from node.gossip.heads import Heads
+from node.loops import wait_at_most
 from node.turns import RunInDbThread
 from pledger.protocol.environment import Environment
 from pledger.protocol.heads import parse_query
@@ -61,8 +61,6 @@ class HeadServer:
     async def _wait_for(self, changed: asyncio.Event, asker: str, wait_s: int) -> None:
         self._polling[asker] = self._polling.get(asker, 0) + 1
         try:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(wait_s):
-                    await changed.wait()
+            await wait_at_most(wait_s, changed)
         finally:
             self._polling[asker] -= 1

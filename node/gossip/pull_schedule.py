@@ -18,7 +18,6 @@ come back at the same moment.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable
 from dataclasses import dataclass
@@ -27,6 +26,7 @@ from typing import Generic, TypeVar
 
 from ledger.errors import LedgerError
 from ledger.origin import Origin
+from node.loops import wait_at_most
 from node.replicas.replica import PULL_BUNDLES_MAX
 from pledger.base import jsonlog
 from pledger.base.failures import contained
@@ -175,10 +175,7 @@ class Pulls:
             while self._defect is None:
                 self._wakeup.clear()
                 pause = self._start_due()
-                # not wait_for: before Python 3.12 it loses a cancellation that comes with the event
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(pause):
-                        await self._wakeup.wait()
+                await wait_at_most(pause, self._wakeup)
             raise self._defect
         finally:
             tasks = [running.task for running in self._running.values()]
