@@ -22,7 +22,7 @@ the paths follow C2SP tlog-tiles. No other files are read.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Literal, Protocol, TypeAlias, cast, runtime_checkable
 
@@ -57,6 +57,7 @@ _BRANCH = re.compile(r"[0-9a-f]{64}")
 
 
 PieceKind: TypeAlias = Literal["evidence", "unexplained"]
+PIECE_KINDS: tuple[PieceKind, ...] = ("evidence", "unexplained")
 
 Progress = Callable[[str, int, int], None]
 """Function that is called with (origin, entries done, entries of this log)."""
@@ -206,3 +207,12 @@ def _log_path(path: str, agency: str, era: str, branch: str, file: str) -> LogPa
 def read_file(source: Source, path: RosterPath | LogPath) -> bytes | None:
     """Read a published roster or log file from ``source``, up to `bytes_max`; None if there is none."""
     return source.read(format_tree_path(path), bytes_max=bytes_max(path))
+
+
+def read_pieces(source: Source, origin: Origin, kind: PieceKind) -> Iterator[bytes]:
+    """Yield an era's files of one ``kind``: fork evidence, or signed checkpoints whose leaves are unknown."""
+    for number in range(PIECES_MAX):
+        piece = read_file(source, LogPath(origin.agency, origin.era, "", piece_file(kind, number)))
+        if piece is None:
+            return
+        yield piece

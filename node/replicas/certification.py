@@ -28,8 +28,8 @@ from ledger.tlog.note import (
     keep_lines,
     parse_line,
     parse_note,
-    verifier_of,
 )
+from ledger.verify.checkpoints import log_key_of
 from node.store.database import Database
 from node.store.log_state import StoredLogs
 from node.store.logs import MAIN, LogStore
@@ -42,13 +42,6 @@ States = Mapping[str, ChainState]
 """The states of the stored logs, by origin."""
 Cards = Mapping[bytes, SignedCard]
 """Cards by record hash."""
-
-
-def log_key(state: ChainState) -> NoteVerifier | None:
-    """Return the verifier for the checkpoints of a log, or None before the log's first leaf is known."""
-    card = state.authority.card
-    is_own = card is not None and card.place.era == state.origin.era
-    return verifier_of(str(state.origin), card.card.log_key) if card and is_own else None
 
 
 def check_history(checkpoint: Checkpoint, root: bytes) -> None:
@@ -139,7 +132,7 @@ class Certification:
         if state is None or checkpoint.size == 0 or checkpoint.extensions:
             return False
         branches = list(self._logs.holders(state.origin, checkpoint.size, checkpoint.root))
-        if not branches and checkpoint.size <= state.size and (key := log_key(state)):
+        if not branches and checkpoint.size <= state.size and (key := log_key_of(state)):
             open_checkpoint(raw, key)  # without the log's signature another root is no fork
             self.check_root(checkpoint)
         return sum(self._add_to_branch(raw, note, branch) for branch in branches) > 0
@@ -148,7 +141,7 @@ class Certification:
         """Do the work of `add_cosigned` for one branch. Each side of a fork needs the common transitions."""
         checkpoint = parse_checkpoint(note.text)
         state = self._state(checkpoint.origin, branch)
-        key = log_key(state)
+        key = log_key_of(state)
         if key is None:
             return False
         new_lines = self._new_lines(note, checkpoint, key, branch)
@@ -309,7 +302,7 @@ class Certification:
         """Store a checkpoint as certified if a quorum has cosigned it."""
         origin = checkpoint.origin
         state = self._state(checkpoint.origin, branch)
-        key = log_key(state)
+        key = log_key_of(state)
         lines = self._store.cosignatures(origin, checkpoint.size, branch)
         if key is None or len(lines) < _lines_needed(state, checkpoint):
             return

@@ -28,9 +28,10 @@ from ledger.tlog.merkle import check_consistency, leaf_hash, root_at
 from ledger.tlog.note import NoteVerifier, keep_lines
 from ledger.tlog.tiles import TILE_WIDTH, Tile, bundles_of
 from ledger.verify import fast_path
+from ledger.verify.checkpoints import log_key_of
 from ledger.verify.fast_path import Judge, extend_plain, split
 from node.directory.rosters import with_rosters
-from node.replicas.certification import check_history, log_key
+from node.replicas.certification import check_history
 from node.store.database import Database
 from node.store.log_state import BranchPrefix, StoredLogs, stored_leaf
 from node.store.logs import MAIN, LogStore, StoredLeaf
@@ -79,7 +80,7 @@ def pull(
     if fetched is None:
         return None
     note, claim = fetched
-    key = log_key(state)
+    key = log_key_of(state)
     if key is not None:
         open_checkpoint(note, key)
     if claim.size <= stored_size:
@@ -137,7 +138,7 @@ def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
     """
     check_version(opening)
     opened, [judged] = extend(state, [opening], lambda entry_id: False)
-    key = log_key(opened)
+    key = log_key_of(opened)
     if key is None:
         raise (
             Refused(judged.violations)
@@ -195,7 +196,7 @@ class Replica:
             return 0  # another pull has stored these leaves already
         self._check_versions(pulled)
         state, leaves = self._extend(pulled)
-        key = log_key(state)
+        key = log_key_of(state)
         if key is None:
             raise MissingData("the first entry of {origin} has not been received yet", self.origin)
         checkpoint, note = open_checkpoint(pulled.note, key)
@@ -215,7 +216,7 @@ class Replica:
         later = next(filter(later_version, pulled.leaves), None)
         if later is None:
             return
-        if (key := log_key(self.state)) is not None:
+        if (key := log_key_of(self.state)) is not None:
             tree = self.state.tree.copy()
             for raw in pulled.leaves:
                 tree.append(leaf_hash(raw))

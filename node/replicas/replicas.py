@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from ledger.errors import LaterLeaf, LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
 from ledger.log.leaf import Leaf
 from ledger.log.state import ChainState
-from ledger.origin import Origin, Place, parse_origin, witness_key_name
+from ledger.origin import Head, Origin, Place, parse_origin, witness_key_name
 from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import Note, SignatureLine, parse_note
@@ -21,7 +22,9 @@ from node.replicas.forks import Forks
 from node.replicas.published import PublishedFiles
 from node.replicas.replica import NewestReplicas, PulledLeaves, Replica, ReplicaIndex
 from node.store import lease
+from node.store.log_state import StoredBranch
 from node.store.log_stores import LogStores
+from node.store.logs import MAIN
 from pledger.base import jsonlog
 
 
@@ -248,6 +251,17 @@ class Replicas:
         """
         self._own.sequencer.report_commit()
         return self.published.publish(self._own.origin)
+
+    def published_branches(self, agency: str) -> Iterator[StoredBranch]:
+        """Yield the branches of an agency's log, each main branch only as far as it is published."""
+        histories = self._stores.histories
+        for origin in histories.eras(agency):
+            for branch in histories.of_era(origin):
+                if branch.name != MAIN:
+                    yield branch
+                elif published := self.published.checkpoint(origin):
+                    note, checkpoint = published
+                    yield replace(branch, note=note, head=Head(origin.era, checkpoint.size, checkpoint.root))
 
     def card_entries(self) -> bytes:
         """Return a file of the entries with agencies' public keys (cards), which readers need for receipts.

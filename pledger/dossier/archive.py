@@ -18,7 +18,6 @@ from ledger.log import layout
 from ledger.log.layout import (
     COSIGNED_FILES,
     LogPath,
-    PieceKind,
     RosterPath,
     Source,
     format_tree_path,
@@ -115,8 +114,10 @@ def _branch_members(
         return LogPath(origin.agency, origin.era, branch, file)
 
     notes = [*COSIGNED_FILES, *map(transition_file, versions)]
-    files = {format_tree_path(log_path): _read(source, log_path) for log_path in map(path, notes)}
-    checkpoint = _read(source, path("checkpoint"))  # read last, so that no other checkpoint is newer
+    files = {format_tree_path(log_path): layout.read_file(source, log_path) for log_path in map(path, notes)}
+    checkpoint = layout.read_file(
+        source, path("checkpoint")
+    )  # read last, so that no other checkpoint is newer
     pieces = {} if branch else dict(_evidence_members(source, origin))
     if checkpoint is None:
         yield from sorted(pieces.items())
@@ -138,14 +139,9 @@ def _branch_members(
 
 def _evidence_members(source: Source, origin: Origin) -> Iterator[tuple[str, bytes]]:
     """Yield path and content of a log's fork evidence, and of the checkpoints with unknown leaves."""
-    kinds: tuple[PieceKind, ...] = ("evidence", "unexplained")
-    for kind in kinds:
-        for number in range(layout.PIECES_MAX):
-            path = LogPath(origin.agency, origin.era, "", piece_file(kind, number))
-            raw = _read(source, path)
-            if raw is None:
-                break
-            yield format_tree_path(path), raw
+    for kind in layout.PIECE_KINDS:
+        for number, raw in enumerate(layout.read_pieces(source, origin, kind)):
+            yield format_tree_path(LogPath(origin.agency, origin.era, "", piece_file(kind, number))), raw
 
 
 def eras_of(source: Source, first: Origin, rosters: Iterable[Roster]) -> list[Origin]:
@@ -154,17 +150,16 @@ def eras_of(source: Source, first: Origin, rosters: Iterable[Roster]) -> list[Or
     ``first`` is the origin of the first era. If ``source`` lists neither files nor eras,
     `ledger.governance.roster.shown_eras` searches for the eras.
     """
+
+    def is_shown(era: int) -> bool:
+        return layout.read_file(source, LogPath(first.agency, era, "", "checkpoint")) is not None
+
     listed = source.names()
     if listed is not None:
         eras = sorted({1, *_listed_eras(listed, first.agency)})
     else:
-        is_shown = lambda era: _read(source, _checkpoint_path(replace(first, era=era))) is not None  # noqa: E731
         eras = layout.stated_eras(source, first.agency) or shown_eras(rosters, first.agency, is_shown)
     return [replace(first, era=era) for era in eras]
-
-
-def _checkpoint_path(origin: Origin) -> LogPath:
-    return LogPath(origin.agency, origin.era, "", "checkpoint")
 
 
 def _listed_eras(names: Iterable[str], agency: str) -> Iterator[int]:
@@ -189,19 +184,15 @@ def listed_branches(source: Source, origin: Origin) -> list[str]:
 def _roster_members(source: Source) -> Iterator[tuple[str, bytes]]:
     """Yield path and content of each roster version, and of the signatures on each version."""
     for version in range(1, layout.VERSIONS_MAX):
-        raw = _read(source, RosterPath(version, is_note=False))
+        raw = layout.read_file(source, RosterPath(version, is_note=False))
         if raw is None:
             return
         yield format_tree_path(RosterPath(version, is_note=False)), raw
         yield _member(source, RosterPath(version, is_note=True))
 
 
-def _read(source: Source, path: RosterPath | LogPath) -> bytes | None:
-    return source.read(format_tree_path(path), bytes_max=layout.bytes_max(path))
-
-
 def _read_required(source: Source, path: RosterPath | LogPath) -> bytes:
-    data = _read(source, path)
+    data = layout.read_file(source, path)
     if data is None:
         raise MissingData("{path} is missing", format_tree_path(path))
     return data

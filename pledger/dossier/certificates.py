@@ -12,7 +12,7 @@ from dataclasses import replace
 from tempfile import TemporaryFile
 from typing import TypeAlias
 
-from ledger.governance.quorum import is_certified
+from ledger.governance.quorum import is_certified, size_of
 from ledger.log.layout import LogPath, Progress, Source, format_tree_path, read_file, transition_file
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import Note, format_line, format_note
@@ -70,11 +70,6 @@ def store_note(copy: Source, write: Write, path: LogPath, note: Note) -> None:
 def path_of(log: LogVerifier) -> LogPath:
     """Return the path of a verified branch's checkpoint."""
     return LogPath(log.origin.agency, log.origin.era, log.branch, "checkpoint")
-
-
-def size_of(note: Note) -> int:
-    """Return the size that a signed checkpoint states."""
-    return parse_checkpoint(note.text).size
 
 
 def _fits(note: Note, log: LogVerifier) -> bool:

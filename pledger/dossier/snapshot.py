@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.forks.standing import limits_of
 from ledger.governance.events import Card, parse_governance
+from ledger.governance.quorum import size_of
 from ledger.governance.roster import Roster
 from ledger.log.layout import COSIGNED_FILES, LogPath, Source, is_checkpoint_file, parse_tree_path, read_file
 from ledger.log.leaf import parse_leaf
@@ -23,7 +24,7 @@ from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import format_line, format_note, parse_note
 from ledger.tlog.tiles import TILE_WIDTH, bundles_of, decode_bundle
 from ledger.verify.rosters import read_checked_rosters
-from pledger.dossier.certificates import CERTIFIED_FILE, size_of
+from pledger.dossier.certificates import CERTIFIED_FILE
 from pledger.dossier.histories import is_void, read_branch
 from pledger.dossier.sources import HttpSource
 from pledger.protocol.heads import HeadRow
