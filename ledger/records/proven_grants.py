@@ -13,14 +13,7 @@ from ledger.errors import LedgerError
 from ledger.governance.authorization import EARLY_DAYS
 from ledger.governance.events import Card, Grant, parse_governance, parse_scope, scope_commitment
 from ledger.log.leaf import own_violations, parse_leaf
-from ledger.records.erasure import ErasureProof, StaffRight
-
-
-def proven_rights(
-    proof: ErasureProof, ledger_id: bytes, agency: str, grantors: Set[bytes]
-) -> list[StaffRight]:
-    """Return the staff rights in a proof of erasure, counting only grants that ``grantors`` signed."""
-    return rights_among(proof.grants, ledger_id, agency, grantors)
+from ledger.records.erasure import StaffRight
 
 
 def rights_among(

@@ -27,9 +27,9 @@ from ledger.tlog.note import (
 )
 
 
-def read_checked_rosters(source: Source, ledger_id: bytes) -> list[Roster]:
+def read_checked_rosters(source: Source, ledger_id: bytes, known: Sequence[Roster] = ()) -> list[Roster]:
     """Return all available roster versions; raise the error of the broken rule if one is invalid."""
-    rosters, violations = read_rosters(source, ledger_id)
+    rosters, violations = read_rosters(source, ledger_id, known)
     if violations:
         raise violations[0].rule.error(str(violations[0]))
     return rosters

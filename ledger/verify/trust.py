@@ -14,7 +14,7 @@ from ledger.governance.roster import RECOVERY_BELOW, Roster, liars_max
 from ledger.log.layout import Source
 from ledger.rules import violation
 from ledger.sentence import Sentence
-from ledger.verify.rosters import read_rosters
+from ledger.verify.rosters import read_checked_rosters, read_rosters
 
 OTHER_HISTORY = Sentence(
     "these roster versions do not include the roster named in the invitation: either they are out of date, "
@@ -47,10 +47,10 @@ class TrustedSource:
             names = ", ".join(self.agencies)
             raise Malformed("{agency} is not among the known agencies: {names}", agency=agency, names=names)
 
-    def continued_at(self, source: Source) -> TrustedSource | Violation:
-        """Return another source of the same ledger. Only its later roster versions are read."""
-        rosters, violations = read_rosters(source, self.ledger_id, self.rosters)
-        return violations[0] if violations else replace(self, source=source, rosters=rosters)
+    def continued_at(self, source: Source) -> TrustedSource:
+        """Return another source of the same ledger. Only its later roster versions are read, and checked."""
+        rosters = read_checked_rosters(source, self.ledger_id, self.rosters)
+        return replace(self, source=source, rosters=rosters)
 
     def is_retired(self, old: Roster) -> bool:
         """Return whether a quorum of an earlier version could lack any honest agency of the trusted version.

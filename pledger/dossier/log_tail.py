@@ -12,7 +12,7 @@ from functools import partial
 from itertools import islice
 from tempfile import TemporaryFile
 
-from ledger.errors import Malformed, MissingData, Refused, VerificationError, Violation
+from ledger.errors import Malformed, MissingData, Refused, VerificationError
 from ledger.excerpt.form import WANTED_MAX, Question
 from ledger.excerpt.view import Confirmation, Informant, LogView, check_excerpt, confirmation_of_whole
 from ledger.forks.branches import START, History
@@ -141,10 +141,7 @@ class TailReader:
 
     def reconnect(self, source: HttpSource) -> None:
         """Go on with a new connection to the same node, and with any later roster versions that it has."""
-        ledger = self.ledger.continued_at(source)
-        if isinstance(ledger, Violation):
-            raise ledger.rule.error(str(ledger))
-        self.ledger = ledger
+        self.ledger = self.ledger.continued_at(source)
         self._audit = None
         self._progress = quiet
 

@@ -70,12 +70,6 @@ class AgencyPlan:
     config_text: str
     root_key_file: Path
 
-    def public_file(self, root_key: bytes) -> PublicFile:
-        """Return the agency's public data for a roster, with the given public root key."""
-        return PublicFile(
-            ledger=self.ledger, agency=self.agency, title=self.title, url=self.url, root_key=root_key
-        )
-
 
 def plan_agency(
     directory: Path,
@@ -169,7 +163,9 @@ def write_keys(plan: AgencyPlan, root: bytes, passphrase: str, root_passphrase: 
 
 def write_public_file(plan: AgencyPlan, root_key: bytes) -> PublicFile:
     """Write the ``agency.json`` of a new agency with this public root key, and return its content."""
-    public = plan.public_file(root_key)
+    public = PublicFile(
+        ledger=plan.ledger, agency=plan.agency, title=plan.title, url=plan.url, root_key=root_key
+    )
     text = json.dumps(public_value(public), indent=1)
     replace_file(plan.directory / PUBLIC_FILE, f"{text}\n".encode())
     return public

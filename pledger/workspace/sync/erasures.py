@@ -24,7 +24,7 @@ from dataclasses import dataclass, replace
 from ledger.days import day_of
 from ledger.log.leaf import parse_leaf
 from ledger.records.erasure import DAYS_HIDDEN, Copy, ErasureProof, Knowledge, proven_records
-from ledger.records.proven_grants import proven_rights
+from ledger.records.proven_grants import rights_among
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND, MS_PER_DAY
 from ledger.records.retention import SeenSchema, last_day
@@ -345,7 +345,7 @@ class Erasures:
         requested = list[Record]()
         for pseudonym, known in self._knowledge(proofs.keys(), trust).items():
             for proof in proofs[pseudonym]:
-                rights = proven_rights(proof, trust.ledger_id, trust.agency, trust.grantors)
+                rights = rights_among(proof.grants, trust.ledger_id, trust.agency, trust.grantors)
                 covered = proven_records(proof, rights, known, day_of(self.today))
                 proven |= covered
                 if proof.confirmation is None:  # else staff destroyed a record about the wrong child

@@ -14,7 +14,7 @@ from ledger import codec
 from ledger.errors import Malformed
 from ledger.records.erasure import Copy, ErasureProof, Knowledge, proven_records, slip_event
 from ledger.records.portfolio import portfolio_records
-from ledger.records.proven_grants import proven_rights
+from ledger.records.proven_grants import rights_among
 from ledger.records.record import Record, parse_record
 from ledger.records.requests import KEY_KIND, PAPER, envelope_of, slip_of
 from pledger.protocol.signed_request import ask_erasure_proofs
@@ -42,7 +42,7 @@ class Erased:
         self, proof: ErasureProof | None = None, today: datetime.date = LATER, **known: Any
     ) -> set[bytes]:
         proof = proof or self.proof
-        rights = proven_rights(proof, self.known.ledger_id, self.known.agency, self.grantors)
+        rights = rights_among(proof.grants, self.known.ledger_id, self.known.agency, self.grantors)
         return proven_records(proof, rights, replace(self.known, **known), today)
 
     def records(self) -> list[Record]:
