@@ -74,14 +74,10 @@ def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts])
                 "entries", Sentence("{agency}: new entries: {number}", agency=agency, number=count)
             )
         elif count < 0:
-            yield LedgerChange(
-                "entries",
-                Sentence(
-                    "{agency}: entries that are no longer part of the log: {number}",
-                    agency=agency,
-                    number=-count,
-                ),
+            text = Sentence(
+                "{agency}: entries that are no longer part of the log: {number}", agency=agency, number=-count
             )
+            yield LedgerChange("entries", text)
         if (count := new.grants - old.grants) > 0:
             yield LedgerChange(
                 "grants",

@@ -94,8 +94,5 @@ def _numbered(draft: Draft, row: Row) -> Draft:
 
 
 def _has_left(row: Row, pupil: Pupil) -> CellProblem:
-    return row.problem(
-        LOCAL_ID,
-        Sentence("pupil {local_id} has left the school ({left})", local_id=pupil.local_id, left=pupil.left),
-        PUPIL_LEFT,
-    )
+    text = Sentence("pupil {local_id} has left the school ({left})", local_id=pupil.local_id, left=pupil.left)
+    return row.problem(LOCAL_ID, text, PUPIL_LEFT)
