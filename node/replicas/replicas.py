@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
-from ledger.crypto import VerifyMany
 from ledger.errors import LaterLeaf, LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
-from ledger.governance.roster import Roster
 from ledger.log.leaf import Leaf
 from ledger.log.state import ChainState
-from ledger.origin import Origin, Place, parse_origin, witness_key_name
+from ledger.origin import Head, Origin, Place, parse_origin, witness_key_name
 from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import Note, SignatureLine, parse_note
@@ -23,7 +22,9 @@ from node.replicas.forks import Forks
 from node.replicas.published import PublishedFiles
 from node.replicas.replica import NewestReplicas, PulledLeaves, Replica, ReplicaIndex
 from node.store import lease
+from node.store.log_state import StoredBranch
 from node.store.log_stores import LogStores
+from node.store.logs import MAIN
 from pledger.base import jsonlog
 
 
@@ -145,9 +146,7 @@ class Replicas:
         replica = self.index.of(origin)
         return replica or self.index.begin_within_bounds(origin, opening)
 
-    def append_leaves(
-        self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany, begun: Replica | None = None
-    ) -> int:
+    def append_leaves(self, origin: Origin, pulled: PulledLeaves, begun: Replica | None = None) -> int:
         """Store and publish the fetched leaves of a log; return the number of new leaves.
 
         ``begun`` is the copy of an era of which nothing is stored yet. Raise the same errors as
@@ -166,7 +165,7 @@ class Replicas:
                 self._own.gate.stopped or "the log was recovered from other agencies",
                 origin.era,
             )
-        new = replica.append_leaves(pulled, check_signatures)
+        new = replica.append_leaves(pulled)
         if replica is self._own_replica:
             self._own.note_fetched_back(replica.state.size)
         if new and replica is begun:
@@ -182,19 +181,18 @@ class Replicas:
             self.published.publish(origin)
         return new
 
-    def replace_void(self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany) -> bool:
+    def replace_void(self, origin: Origin, pulled: PulledLeaves) -> None:
         """Set a void main branch aside, and store the first leaves of the era that counts in its place.
 
-        Return False if another pull has done so. Raise the same errors as `Replica.append_leaves`.
+        Do nothing if another pull has done so. Raise the same errors as `Replica.append_leaves`.
         """
         replica = self.index.begin_replacement(origin, pulled.leaves[0])
         if replica is None:
-            return False
-        replica.append_leaves(pulled, check_signatures, lambda: self._stores.leaves.set_aside(str(origin)))
+            return
+        replica.append_leaves(pulled, lambda: self._stores.leaves.set_aside(str(origin)))
         self.index.register(replica)
         self.forks.after_new_leaves(origin)
         self.published.publish(origin)
-        return True
 
     def add_cosigned(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
         """Store the cosignatures on checkpoints of a stored log.
@@ -221,8 +219,8 @@ class Replicas:
         with self._stores.database.transaction():
             self.certification.store_cosignatures(note, lines)
 
-    def add_roster(self, pair: SignedRoster) -> Roster:
-        """Store and use the next roster version; return the roster.
+    def add_roster(self, pair: SignedRoster) -> None:
+        """Store and use the next roster version.
 
         On return the version is safe on disk. If the version is refused, raise the error and change nothing.
         """
@@ -235,7 +233,6 @@ class Replicas:
         self.index.follow_standing(self._config.agency)
         self._open_replicas()
         self.forks.forget_void()
-        return roster
 
     def note_pull_error(self, origin: Origin, source: str, error: LedgerError) -> None:
         """Note for the status why copying a log from ``source`` has failed."""
@@ -254,6 +251,17 @@ class Replicas:
         """
         self._own.sequencer.report_commit()
         return self.published.publish(self._own.origin)
+
+    def published_branches(self, agency: str) -> Iterator[StoredBranch]:
+        """Yield the branches of an agency's log, each main branch only as far as it is published."""
+        histories = self._stores.histories
+        for origin in histories.eras(agency):
+            for branch in histories.of_era(origin):
+                if branch.name != MAIN:
+                    yield branch
+                elif published := self.published.checkpoint(origin):
+                    note, checkpoint = published
+                    yield replace(branch, note=note, head=Head(origin.era, checkpoint.size, checkpoint.root))
 
     def card_entries(self) -> bytes:
         """Return a file of the entries with agencies' public keys (cards), which readers need for receipts.

@@ -21,7 +21,6 @@ from node.reconcile import repair
 from node.replicas.forks import BRANCHES_MAX
 from node.replicas.replica import pull
 from node.service.node import Node
-from pledger.base.workers import verify_many
 from tests.support.agencies import Agency, found_agencies
 from tests.support.big_log import fill
 from tests.support.forked_logs import cut, work
@@ -69,7 +68,7 @@ def take_all(node: Node, source: Source) -> None:
     replica = node.replicas.replica_of(OWNER)
     assert replica is not None
     while pulled := run_on_files(pull(replica.state, replica.held_bytes()), source):
-        if not node.replicas.append_leaves(OWNER, pulled, verify_many):
+        if not node.replicas.append_leaves(OWNER, pulled):
             break
 
 
@@ -79,8 +78,8 @@ async def call(function: Callable[..., Any], *arguments: object) -> Any:
 
 def look(node: Node, source: Source) -> bool:
     """Meet a peer that shows another history."""
-    pulls = ForkPulls(node.replicas, call, "liar")
-    return asyncio.run(pulls.fetch_branch(lambda work: call(run_on_files, work(), source), OWNER))
+    pulls = ForkPulls(node.replicas, call, "liar", lambda work: call(run_on_files, work(), source))
+    return asyncio.run(pulls.fetch_branch(OWNER))
 
 
 def planned(node: Node) -> repair.PlannedEra:
@@ -165,9 +164,10 @@ def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Nod
     log = opened(agency)
     take_all(node, MemorySource(log.files()))
     files = {f"log/district/1/evidence/{number}": _two_openings(log, 2 + number) for number in range(64)}
-    pulls, source = ForkPulls(node.replicas, call, "liar"), MemorySource(files)
+    source = MemorySource(files)
+    pulls = ForkPulls(node.replicas, call, "liar", lambda work: call(run_on_files, work(), source))
     with suppress(LedgerError):
-        asyncio.run(pulls.fetch_forks(lambda work: call(run_on_files, work(), source), OWNER))
+        asyncio.run(pulls.fetch_forks(OWNER))
     assert not node.replicas.forks.evidence.origins()
 
 
