@@ -30,11 +30,9 @@ from cli.office.web.state import Office
 from cli.wording.advice import problem_text
 from pledger.drafts.cells import clean
 from pledger.drafts.names import is_called
-from pledger.drafts.rows import SECOND_NUMBER, Row
+from pledger.drafts.rows import SECOND_NUMBER, YES, Row
 from pledger.i18n import family_languages, say, translated
-from pledger.imports.questions import YES
 from pledger.spoken import spoken
-from pledger.workspace.importing.questions import return_choices
 from pledger.workspace.model.pupil import (
     Pupil,
     by_number,
@@ -55,6 +53,7 @@ from pledger.workspace.pupils.enrolment import (
     draft_same_child,
     read_enrolment,
     record_enrolment,
+    return_choices,
 )
 from pledger.workspace.pupils.new_year import Step
 from pledger.workspace.pupils.stays import join_stays, joinable_stays, separate_stay

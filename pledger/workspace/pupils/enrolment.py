@@ -33,6 +33,7 @@ from pledger.drafts.rows import (
     CLASS_FIELDS,
     LOCAL_ID,
     SECOND_NUMBER,
+    YES,
     Draft,
     Row,
     SimilarIds,
@@ -211,6 +212,12 @@ def record_enrolment(
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
             session.outbox.drop(stored)
     return result
+
+
+def return_choices(local_ids: Iterable[str]) -> dict[str, str]:
+    """Return the answers to whether a newcomer is a different person than the leavers with these ids."""
+    choices = {local_id: say("No, this is {local_id}, who has come back", local_id) for local_id in local_ids}
+    return choices | {YES: say("Yes, this is a different person")}
 
 
 def _link_stays(session: Session, children: Iterable[ListedChild]) -> None:

@@ -13,7 +13,7 @@ from ledger.records.record import Record
 from pledger.i18n import current
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.signed_request import ask_staff
-from pledger.workspace.reports.export import hand_out
+from pledger.workspace.reports.hand_out import hand_out
 from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
