@@ -24,6 +24,7 @@ from cli.terminal.options import (
     command,
     confirm_option,
     offline_option,
+    sign_option,
 )
 from cli.terminal.prompts import with_session
 from cli.wording.answer import Answer, Table
@@ -43,15 +44,6 @@ from pledger.workspace.recording.corrections import (
 )
 from pledger.workspace.sync.session import Session
 
-yes_option = click.option("--yes", is_flag=True, help="Sign without asking for confirmation.")
-reason_option = click.option(
-    "--reason",
-    type=click.Choice(REASONS),
-    default=DEFAULT_REASON,
-    show_default=True,
-    help="Why the record is being corrected or withdrawn.",
-)
-
 ROWS_SHOWN = 40
 """Most changes to show before the question. The title of a longer list gives the number of further
 changes."""
@@ -60,9 +52,15 @@ changes."""
 @command("correct", "pledger correct RECORD result=Silver")
 @click.argument("name", metavar="RECORD")
 @cells_argument(required=True)
-@reason_option
+@click.option(
+    "--reason",
+    type=click.Choice(REASONS),
+    default=DEFAULT_REASON,
+    show_default=True,
+    help="Why the record is being corrected or withdrawn.",
+)
 @confirm_option
-@yes_option
+@sign_option
 @offline_option
 @with_session
 def correct_command(
@@ -101,7 +99,7 @@ def correct_command(
     required=True,
     help="Why the record is being corrected or withdrawn.",
 )
-@yes_option
+@sign_option
 @offline_option
 @with_session
 def withdraw_command(
