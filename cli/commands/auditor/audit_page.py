@@ -25,7 +25,6 @@ from ledger.origin import Place
 from ledger.verify.agency import AgencyVerifier
 from ledger.verify.findings import findings_of
 from ledger.verify.log import LogVerifier
-from ledger.verify.report import Report
 from pledger.base.files import hash_file, is_file
 from pledger.base.version import VERSION
 from pledger.i18n import current, say, say_word, translated, translated_under
@@ -83,19 +82,14 @@ class AgencyPart:
 
 
 def render_report(
-    place: str,
-    report: Report,
-    outcome: AuditOutcome,
-    *,
-    since: str | None,
-    limits: Sequence[str],
-    now: datetime.datetime,
+    place: str, outcome: AuditOutcome, *, since: str | None, limits: Sequence[str], now: datetime.datetime
 ) -> bytes:
     """Return the page about the ledger at ``place``, in the current language.
 
     ``since`` is the path of the earlier dossier. ``limits`` are the caveats of the user's trust anchor.
     """
     audit = outcome.audit
+    report = audit.report
     findings = findings_of(report)
     titles = {agency: title for roster in audit.rosters for agency, title in roster.titles.items()}
     page = templates(Path(__file__).parent, "status", "report").get_template("audit.html")

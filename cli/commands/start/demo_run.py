@@ -124,12 +124,12 @@ class DemoRun:
                     lines=" / ".join(lines[-3:]),
                 )
 
-    def wait(self, is_done: Callable[[], object], timeout_s: float = WAIT_TIMEOUT_S) -> None:
+    def wait(self, is_done: Callable[[], object]) -> None:
         """Wait until ``is_done`` returns true.
 
-        Raises `StoreError` after ``timeout_s``, or if a process ends.
+        Raises `StoreError` after `WAIT_TIMEOUT_S`, or if a process ends.
         """
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + WAIT_TIMEOUT_S
         while True:
             self.check_processes()
             with contextlib.suppress(Unreachable):
@@ -138,7 +138,7 @@ class DemoRun:
             if time.monotonic() > deadline:
                 raise StoreError(
                     "the next step of the demonstration did not finish in {seconds} s: see {directory}/*.log",
-                    seconds=timeout_s,
+                    seconds=WAIT_TIMEOUT_S,
                     directory=self.directory,
                 )
             time.sleep(POLL_S)

@@ -115,6 +115,7 @@ class SharedRecords:
 
 
 QUERIES = SealedValue("queries", list[AnsweredQuery])
+"""The queries for shared records, except those whose notes staff reported as destroyed."""
 
 
 def query(session: Session, number: str, agency: str) -> dict[str, Any]:
@@ -139,7 +140,7 @@ def query(session: Session, number: str, agency: str) -> dict[str, Any]:
         ending=re.sub("[^0-9]", "", number)[-_ENDING:],
         day=session.now().date().isoformat(),
     )
-    queries = {earlier.share: earlier for earlier in asked_before(session)}
+    queries = {earlier.share: earlier for earlier in QUERIES.read(session.store)}
     if "records" in answer:
         queries[asked.share] = asked
     elif asked.share in queries:
@@ -164,11 +165,6 @@ def _reading_order(record: SharedRecord) -> list[str]:
     return [record.kind, record.period, *details]
 
 
-def asked_before(session: Session) -> list[AnsweredQuery]:
-    """Return the queries for shared records, except those whose notes staff reported as destroyed."""
-    return list(QUERIES.read(session.store))
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SharingStatus:
     """What the nodes have said about earlier queries."""
@@ -184,7 +180,7 @@ def fetch_ended_shares(session: Session) -> SharingStatus:
 
     A node that does not answer does not stop the other requests.
     """
-    queries = asked_before(session)
+    queries = list(QUERIES.read(session.store))
     today = session.now().date().isoformat()
     unanswered = dict[str, LedgerError]()
     for place, asked in enumerate(queries):
@@ -209,7 +205,7 @@ def report_destroyed(session: Session, queries: Sequence[AnsweredQuery]) -> None
                 "the family is still sharing these records: you can report that you destroyed your notes on "
                 "them only after the sharing has ended"
             )
-    QUERIES.write(session.store, [asked for asked in asked_before(session) if asked not in queries])
+    QUERIES.write(session.store, [asked for asked in QUERIES.read(session.store) if asked not in queries])
 
 
 def _end_day_in(answer: dict[str, Any]) -> str:

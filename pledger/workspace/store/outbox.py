@@ -64,7 +64,6 @@ a node that sends more must not fill the disk."""
 State: TypeAlias = Literal["waiting", "accepted", "refused"]
 Box: TypeAlias = Literal["own", "shared"]
 BOXES: tuple[Box, ...] = ("own", "shared")
-RandomBytes = Callable[[int], bytes]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

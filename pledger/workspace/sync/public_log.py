@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ledger.errors import Malformed, MissingData, VerificationError
-from ledger.governance.authorization import Authority
 from ledger.governance.roster import Roster
 from ledger.log.layout import Progress, Source
 from ledger.log.state import ChainState
@@ -42,11 +41,6 @@ class PublicLog:
     agency: AgencyVerifier
     state: ChainState
     """The state at the log's end."""
-
-    @property
-    def authority(self) -> Authority:
-        """The staff keys and cards that are valid after the last leaf."""
-        return self.state.authority
 
     @property
     def has_problems(self) -> bool:

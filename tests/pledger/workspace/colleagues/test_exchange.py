@@ -23,15 +23,18 @@ from pledger.protocol.submission import Submission
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.colleagues.exchange import (
     KEPT_DAYS,
+    add_by_code,
     add_colleague,
     add_file,
     exchange,
     names_for,
     read_colleagues,
+    set_folder,
     write_colleagues,
 )
 from pledger.workspace.colleagues.file import BYTES_MAX as FILE_BYTES_MAX
 from pledger.workspace.colleagues.file import ColleagueFile, open_colleague_file, seal_colleague_file
+from pledger.workspace.colleagues.greetings import Terms
 from pledger.workspace.model.gradebook import NoMark
 from pledger.workspace.model.pupil import enrolled_by_two
 from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_corrections
@@ -526,10 +529,12 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
         assert "7b-01" not in computer.register().pupils
 
 
-def test_the_last_day_is_a_day(clerk: Clerk, colleague: Clerk) -> None:
+def test_the_last_day_is_a_day(clerk: Clerk, tmp_path: Path) -> None:
     """Text that is no ISO date would sort behind all days."""
-    with at_work(clerk) as session, pytest.raises(LedgerError):
-        add_colleague(session, bytes.fromhex(colleague.key), "colleague", "31.12.2024")
+    with at_work(clerk) as session:
+        set_folder(session.store, tmp_path)
+        with pytest.raises(LedgerError, match="is not a date"):
+            add_by_code(session, "CODE", Terms(name="colleague", until="31.12.2024"))
 
 
 def test_a_note_from_a_clock_that_is_years_ahead_can_be_undone(clerk: Clerk) -> None:

@@ -30,7 +30,7 @@ def read(files: dict[str, bytes], agency: str = AGENCY) -> PublicLog:
 
 def test_a_good_log_gives_the_keys_to_submit_with() -> None:
     log = read(WORLD.tree())
-    assert log.authority.card == WORLD.logs[AGENCY].state.authority.card
+    assert log.state.authority.card == WORLD.logs[AGENCY].state.authority.card
     assert [place for place, _ in log.leaves()] == [Place(1, 0), Place(1, 1)]
     assert not log.has_problems
 
@@ -105,7 +105,7 @@ def test_an_era_that_drops_certified_entries_is_not_the_log() -> None:
 
 def test_a_revocation_beyond_the_final_head_revokes_nothing() -> None:
     _, files = voted_away()
-    assert not read(files).authority.revoked
+    assert not read(files).state.authority.revoked
 
 
 def scope(role: str, kinds: str) -> Scope:
