@@ -7,7 +7,6 @@ command stops if the node refuses an entry, or if an answer has no valid proof.
 
 from __future__ import annotations
 
-import datetime
 import random
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -42,7 +41,7 @@ from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.sync.delivery import Delivery, Outcome
 from pledger.workspace.sync.erasures import Case, erasures_of
 from pledger.workspace.sync.receipts import ReceiptFinding
-from pledger.workspace.sync.session import Session, hold_session
+from pledger.workspace.sync.session import Session, hold_session, time_text
 
 REPORTED_FINDINGS = ("certified", "moved", "sent_again", "contradicts", "cut_off")
 """The results of renewing a receipt that the JSON answer reports. The other results appear in ``outbox
@@ -256,7 +255,7 @@ def list_command(session: Session) -> None:
     rows = [
         [
             entry.entry_id.hex()[:16],
-            _signing_time(entry),
+            time_text(entry.created_ms),
             _waiting_time(entry),
             say_word("state", entry.word),
             len(entry.records),
@@ -348,11 +347,6 @@ def only_here_command(session: Session, *, yes: bool) -> None:
     )
 
 
-def _signing_time(stored: OutboxEntry) -> str:
-    moment = datetime.datetime.fromtimestamp(stored.created_ms / 1000, datetime.UTC)
-    return f"{moment:%Y-%m-%d %H:%M}"
-
-
 def _waiting_time(stored: OutboxEntry) -> str:
     """Return how long an entry has waited, as people read it; "" for an accepted entry."""
     if stored.state == "accepted":
@@ -373,7 +367,7 @@ def _kinds_text(stored: OutboxEntry) -> str:
 def _entry_value(stored: OutboxEntry) -> dict[str, Any]:
     return {
         "entry_id": stored.entry_id.hex(),
-        "signed": _signing_time(stored),
+        "signed": time_text(stored.created_ms),
         "state": stored.state,
         "certified": stored.is_certified,
         "cosigned": list(stored.cosigned),

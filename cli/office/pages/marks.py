@@ -19,6 +19,7 @@ from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
 from ledger.records.record import Record
 from pledger.drafts.cells import clean
+from pledger.drafts.kinds import MARKS
 from pledger.errors import CellProblem, ListRefused
 from pledger.i18n import say
 from pledger.spoken import spoken
@@ -31,7 +32,6 @@ from pledger.workspace.store.subjects import marks_of
 from pledger.workspace.sync.session import Session
 
 routes = Routes()
-MARKS = "subject_result"
 
 
 # A column of marks

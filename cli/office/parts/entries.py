@@ -13,14 +13,13 @@ from ledger.records.requests import KEY_KIND
 from ledger.schema.record_types import is_withdrawal
 from pledger.base.refusals import parse_reason
 from pledger.i18n import say, say_label, translated, translated_under
-from pledger.protocol.messages import ReportedViolation
 from pledger.spoken import spoken
 from pledger.workspace.model.pupil import some_of
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.index import EntrySummary, IndexedEntry, files_of
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import Register
-from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition
+from pledger.workspace.sync.delivery import Delivery, Outcome
 
 TYPED_MAX = 200
 """Maximum size of a list whose records are read to work out its title. No form produces more records."""
@@ -167,36 +166,21 @@ class WrongRecord:
 
 def wrong_records(delivery: Delivery, register: Register) -> list[WrongRecord]:
     """Return all records that the node has refused, with the reasons."""
-    return [
-        wrong
-        for outcome in delivery.outcomes
-        if outcome.problem
-        for wrong in _refused_records(outcome, register)
-    ]
+    return [wrong for outcome in delivery.outcomes for wrong in _refused_records(outcome, register)]
 
 
 def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongRecord]:
-    """Yield source row, pupil and reason for each record that the node refused in an entry.
-
-    Repetitions are left out.
-    """
-    problem = outcome.problem
+    """Yield source row, pupil and reason for each record that the node refused in an entry."""
     stored = outcome.stored or outcome.signed
-    assert problem is not None
-    pseudonyms = {record.hash: record.pseudonym for record in stored.records}
-    for violation in problem.violations or (ReportedViolation(code=problem.code, detail=problem.detail),):
-        if not is_repetition(violation):
-            pupil = (
-                register.with_pupil(pseudonyms[violation.record]) if violation.record in pseudonyms else None
-            )
-            why = translated(advice_for_code(violation.code).page_text)
-            yield WrongRecord(
-                where=say_label(stored.label_of(violation.record))
-                if violation.record
-                else _source_of(stored, register),
-                pupil=pupil.name if pupil else "",
-                text=why or translated_under(violation.code, violation.detail),
-            )
+    for violation, pseudonym in outcome.refusals():
+        pupil = register.with_pupil(pseudonym)
+        record = violation.record
+        why = translated(advice_for_code(violation.code).page_text)
+        yield WrongRecord(
+            where=say_label(stored.label_of(record)) if record else _source_of(stored, register),
+            pupil=pupil.name if pupil else "",
+            text=why or translated_under(violation.code, violation.detail),
+        )
 
 
 def _title(summary: EntrySummary, register: Register) -> str:

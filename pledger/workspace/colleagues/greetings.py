@@ -161,7 +161,8 @@ def _keep_in_folder(path: Path, data: bytes) -> None:
         replace_file(path, data, mode=PUBLIC_MODE)
 
 
-def _report_refused(session: Session, path: Path, problem: object) -> None:
+def report_refused(session: Session, path: Path, problem: object) -> None:
+    """Tell the user why a file in the shared folder was not used."""
     detail = Sentence("{path}: {problem}", path=path, problem=problem)
     session.screen.tell(News(code="colleagues.file_refused", detail=detail))
 
@@ -191,7 +192,7 @@ def find_answer(session: Session, folder: Path, greeting: Greeting) -> bytes | N
         if _code_of(key, open_signed(Sealed.GREETING_ANSWER, data, session.signer)) != greeting.code:
             raise VerificationError("the answer is not from the person whose check code you typed")
     except (Malformed, VerificationError, StoreError) as error:
-        _report_refused(session, path, error)
+        report_refused(session, path, error)
         remove_files(path)
         return None
     return key
@@ -236,7 +237,7 @@ def read_greetings(session: Session, folder: Path, own: OwnCode, staff: Collecti
     if greeter not in staff:
         if staff:
             problem = Sentence("the key that has used your check code has no rights at your organisation")
-            _report_refused(session, _path(folder, own.code, greeter, _GREETING), problem)
+            report_refused(session, _path(folder, own.code, greeter, _GREETING), problem)
         return own
     answer = seal_signed(Sealed.GREETING_ANSWER, own.proof, session.signer, greeter)
     return replace(own, greeter=greeter, answer=answer)
@@ -254,7 +255,7 @@ def _greeters(session: Session, folder: Path, code: str) -> Iterator[bytes]:
             if (content.code, content.greeter) != (code, writer_of(data)):
                 raise VerificationError("the person who wrote this file does not know your check code")
         except (Malformed, VerificationError, StoreError) as error:
-            _report_refused(session, path, error)
+            report_refused(session, path, error)
         else:
             yield content.greeter
 

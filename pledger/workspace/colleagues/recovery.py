@@ -84,7 +84,7 @@ class _Round:
         decided = DECISIONS.read(session.store)  # a subject that the school has removed stays removed
         fields = (record.fields for records in self.records.values() for record in records)
         unknown = (row for row in fields if ("subject_title", row.get("subject_title", "")) not in decided)
-        note_subjects(session.store, unknown, int(session.now().timestamp() * 1000))
+        note_subjects(session.store, unknown, session.now_ms())
         history = session.history().of_pupils(self.hidden)
         accepted = [held.record for held in history if held.state in ("accepted", "certified")]
         session.settle(changes_to_catch_up(accepted, session.settled))

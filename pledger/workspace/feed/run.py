@@ -102,7 +102,7 @@ def run_feed(
         raise Usage(
             'this key has no rights for automatic imports: ask the registrar to grant it the role "feed"'
         )
-    now_ms = int(session.now().timestamp() * 1000)
+    now_ms = session.now_ms()
     before = OWN_LISTS.read(session.store).get(source.name, FeedList())
     try:
         rows = read_source(session, source)

@@ -45,6 +45,7 @@ from pledger.i18n import family_languages, say
 from pledger.workspace.model.local_ids import id_in_class
 from pledger.workspace.model.pupil import (
     LEVEL,
+    NUMBER_TAKEN,
     Children,
     Namesakes,
     Pupil,
@@ -320,12 +321,7 @@ class _ChildFinder:
         if known is None and not local_id:
             known = self._find_in_class(name, row.cells["class"], has_number=bool(number))
         if known is not None and not is_named(known.name, name):
-            text = say(
-                "in the register, number {local_id} belongs to {name}: a different person needs a different "
-                "number",
-                local_id=number,
-                name=known.name,
-            )
+            text = say(NUMBER_TAKEN, local_id=number, name=known.name)
             return ListedChild(row=row, state="wrong", pupil=known, text=text)
         if known is not None and known.local_id not in self._seen:
             self._seen.add(known.local_id)

@@ -13,7 +13,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.names import KnownPupil, is_named, loose, number_fault, words_of
 from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Row
 from pledger.errors import CellProblem, ListRefused
-from pledger.workspace.model.pupil import Namesakes, Pupil, by_number, class_fault, some_of
+from pledger.workspace.model.pupil import NUMBER_TAKEN, Namesakes, Pupil, by_number, class_fault, some_of
 from pledger.workspace.pupils.enrolment import class_in_row
 from pledger.workspace.pupils.new_year import ExpectedChild, Step, YearDraft, step_into
 from pledger.workspace.store.register import Register
@@ -266,12 +266,7 @@ class _RowMatcher:
         if local_id and self._numbers[local_id] > 1:
             return Sentence("this pupil is in the list twice: keep one row for each pupil")
         if local_id in self._by_number and name and not is_named(pupils[0].name, name):
-            return Sentence(
-                "in the register, number {local_id} belongs to {name}: a different person needs a different "
-                "number",
-                local_id=local_id,
-                name=pupils[0].name,
-            )
+            return Sentence(NUMBER_TAKEN, local_id=local_id, name=pupils[0].name)
         numbers = row.cells.get(LOCAL_ID, ""), row.cells.get(SECOND_NUMBER, "")
         if pupils and (fault := number_fault(self._owners[pupils[0].local_id], *numbers, self._owners)):
             return fault

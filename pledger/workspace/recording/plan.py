@@ -338,7 +338,7 @@ def record_plan(
     settled = changes_of(plan.recorded, session.register, named)
     result = record_drafts(session, plan.drafts, plan.records, named=named, settled=settled, offline=offline)
     if plan.excused and not result.is_refused:
-        set_no_marks(session.store, plan.excused, int(session.now().timestamp() * 1000), is_noted=True)
+        set_no_marks(session.store, plan.excused, session.now_ms(), is_noted=True)
     return replace(result, not_signed=plan.known)
 
 

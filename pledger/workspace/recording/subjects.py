@@ -30,7 +30,7 @@ def add_subject(session: Session, typed: str, *, is_apart: bool = False) -> None
         ).with_advice("subject.similar")
     if listed and not (is_apart and line_key(listed) != line_key(text)):
         raise Usage("the list has this subject already, as “{name}”", listed)
-    decide(session.store, "subject_title", [text], "apart" if listed else "listed", _now_ms(session))
+    decide(session.store, "subject_title", [text], "apart" if listed else "listed", session.now_ms())
 
 
 def add_marks(session: Session, typed: Sequence[str]) -> None:
@@ -40,13 +40,8 @@ def add_marks(session: Session, typed: Sequence[str]) -> None:
     """
     texts = [_checked(session, "value", text) for text in typed]
     lists = read_lists(session.store)
-    decide(
-        session.store,
-        "value",
-        [text for text in texts if not lists.own_mark(text)],
-        "listed",
-        _now_ms(session),
-    )
+    new = [text for text in texts if not lists.own_mark(text)]
+    decide(session.store, "value", new, "listed", session.now_ms())
 
 
 def remove_from_list(session: Session, name: ListName, typed: str) -> None:
@@ -64,7 +59,7 @@ def remove_from_list(session: Session, name: ListName, typed: str) -> None:
         for listed_in, other in DECISIONS.read(session.store)
         if listed_in == name and spelled(other) == text
     ]
-    decide(session.store, name, names, "removed", _now_ms(session))
+    decide(session.store, name, names, "removed", session.now_ms())
 
 
 def _checked(session: Session, name: ListName, typed: str) -> str:
@@ -76,7 +71,3 @@ def _checked(session: Session, name: ListName, typed: str) -> str:
     if why := line_problem(text, part["maxLength"]) or next(refusals, ""):
         raise Usage("“{text}”: {why}", text=text, why=why)
     return text
-
-
-def _now_ms(session: Session) -> int:
-    return int(session.now().timestamp() * 1000)

@@ -197,19 +197,10 @@ def fetch_place_of(session: Session, record_hash: bytes, entry_id: bytes) -> tup
 
 def _refusals(outcome: Outcome, drafts: Mapping[str, Draft]) -> list[CellProblem]:
     """Return the node's reasons against an entry, with row and column if the reason is about a record."""
-    problem = outcome.problem
     stored = outcome.stored or outcome.signed
-    if problem is None:
-        return []
-    violations = problem.violations or (ReportedViolation(code=problem.code, detail=problem.detail),)
-    pseudonyms = {record.hash: record.pseudonym for record in stored.records}
     return [
-        replace(
-            _violation_problem(violation, stored, drafts),
-            pseudonym=pseudonyms.get(violation.record or b"", b""),
-        )
-        for violation in violations
-        if not is_repetition(violation)
+        replace(_violation_problem(violation, stored, drafts), pseudonym=pseudonym)
+        for violation, pseudonym in outcome.refusals()
     ]
 
 

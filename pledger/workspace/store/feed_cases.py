@@ -37,10 +37,11 @@ _DIGEST_BYTES = 16
 
 def row_digest(pseudonym: bytes, kind: str, fields: Mapping[str, Any]) -> bytes:
     """Return a digest that is equal for a row and a record with the same pupil and values."""
-    return _digest([pseudonym, kind, sorted(fields.items())])
+    return short_digest([pseudonym, kind, sorted(fields.items())])
 
 
-def _digest(value: object) -> bytes:
+def short_digest(value: object) -> bytes:
+    """Return a digest by which two computers can compare a value."""
     return hashlib.sha256(codec.dump(value)).digest()[:_DIGEST_BYTES]
 
 
@@ -71,12 +72,12 @@ class FeedCase:
     @property
     def key(self) -> bytes:
         """A digest that identifies the same doubtful row or record in every run of the import."""
-        return _digest([self.reason, self.row, self.record, self.written, self.texts])
+        return short_digest([self.reason, self.row, self.record, self.written, self.texts])
 
     @property
     def name(self) -> str:
         """The id in forms and decisions: a content hash, so a decision cannot apply to a changed row."""
-        return _digest([self.key, self.since_ms]).hex()
+        return short_digest([self.key, self.since_ms]).hex()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

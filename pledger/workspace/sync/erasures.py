@@ -425,10 +425,9 @@ def _versions(held: _Held, found: Mapping[bytes, _Held]) -> list[_Held]:
 
 def erasures_of(session: Session) -> Erasures:
     """Return the `Erasures` object for the records in the session's workspace."""
-    now_ms = int(session.now().timestamp() * 1000)
     return Erasures(
         store=session.store,
         outboxes=(session.outbox, session.shared),
         record_schema=session.record_schema,
-        now_ms=now_ms,
+        now_ms=session.now_ms(),
     )
