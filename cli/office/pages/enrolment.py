@@ -5,13 +5,11 @@ The form that adds a pupil has the columns of a class list, and the same checks.
 
 from __future__ import annotations
 
-import datetime
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from cli.office.pages.privacy_notice import model_of
+from cli.office.pages.privacy_notice import chosen_notice
 from cli.office.pages.pupils import (
     class_address,
     classes_of,
@@ -123,22 +121,9 @@ def _class_fault_of(typed: Mapping[str, str], level: str) -> str:
 
 
 def shown_notice(office: Office, request: PageRequest) -> ShownNotice | None:
-    """Return the privacy notice that the family was shown.
-
-    That is the uploaded file, the model notice, or the last notice used. Return None without a notice, or
-    without a valid day on which the family was shown the notice.
-    """
+    """Return the privacy notice that the family was shown; by default the last notice used."""
     known = last_notice(office.view())
-    file = request.files.get("notice")
-    last_hash = known[0] if known else b""
-    text_hash = file.sha256 if file else last_hash
-    with suppress(ValueError):
-        shown_on = datetime.date.fromisoformat(request.text("shown_on"))
-        if request.text("is_model") and not file and shown_on <= office.today:
-            return model_of(office).keep(office.home, shown_on)
-        if text_hash and shown_on <= office.today:
-            return ShownNotice(text_hash=text_hash, shown_on=shown_on)
-    return None
+    return chosen_notice(office, request, known[0] if known else b"")
 
 
 def last_notice(view: WorkspaceView) -> tuple[bytes, str] | None:
