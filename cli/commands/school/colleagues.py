@@ -113,6 +113,11 @@ def _show_colleagues(session: Session, taken: int) -> None:
         {"check_code": sent.code, "name": sent.terms.name, "until": day_of(sent.last_day).isoformat()}
         for sent in known.greetings
     ]
+    lines = [say("Your key: {key}", key), say("Shared folder: {folder}", known.folder or "-")]
+    if code:
+        lines.append(say("Read this check code out to the colleague who adds you: {code}", code))
+    if stage == "contested":
+        lines.append(say("Two people have used your check code. Get a new one with --join."))
     output.show(
         {
             "key": key,
@@ -123,14 +128,7 @@ def _show_colleagues(session: Session, taken: int) -> None:
             "is_code_contested": stage == "contested",
             "awaited": awaited,
         },
-        say("Your key: {key}", key),
-        say("Shared folder: {folder}", known.folder or "-"),
-        *([say("Read this check code out to the colleague who adds you: {code}", code)] if code else []),
-        *(
-            [say("Two people have used your check code. Get a new one with --join.")]
-            if stage == "contested"
-            else []
-        ),
+        *lines,
         *(f"{one.key.hex()}  {one.name}" for one in known.all),
         *(
             say(

@@ -155,17 +155,13 @@ def _confirm_and_record(
     is_new = any(correction.new for correction in corrections)
     if is_new:
         check_corrections(session, corrections, confirmed=confirmed, offline=offline)
-    if is_new and not yes and not output.ask_yes(say("Sign these changes?"), _preview(session, corrections)):
-        raise Undone("not confirmed: nothing was signed")
+        if not yes and not output.ask_yes(say("Sign these changes?"), _preview(session, corrections)):
+            raise Undone("not confirmed: nothing was signed")
     answer = answer_of(record_corrections(session, corrections, offline=offline))
-    return (
-        answer
-        if is_new
-        else replace(
-            answer,
-            parts=(say("nothing to change; records that are already correct: {count}", len(corrections)),),
-        )
-    )
+    if is_new:
+        return answer
+    unchanged = say("nothing to change; records that are already correct: {count}", len(corrections))
+    return replace(answer, parts=(unchanged,))
 
 
 def _preview(session: Session, corrections: Sequence[Correction]) -> Table:

@@ -39,6 +39,29 @@ def report_loss(home: Path, key: bytes | None, since: datetime.date | None, *, s
     unsent = count_unsent(workspace.database_path) if lost == own_key else None
     kept = put_aside(workspace) if set_aside else None
     steps = _steps_after_loss(workspace.settings, lost.hex(), suspect)
+    lines = [say("lost key  {key}", lost.hex())]
+    if written:
+        lines.append(
+            say(
+                "the key has signed {count} entry since that day; it stays valid, but will be marked as "
+                "suspect",
+                written.count,
+                plural="the key has signed {count} entries since that day; they stay valid, but will be "
+                "marked as suspect",
+            )
+        )
+    if unsent:
+        lines.append(
+            say(
+                "{count} entry in the outbox has not been accepted by the node, and cannot be decrypted "
+                "without the lost key",
+                unsent,
+                plural="{count} entries in the outbox have not been accepted by the node, and cannot be "
+                "decrypted without the lost key",
+            )
+        )
+    if kept:
+        lines.append(say("the workspace was archived in {path}", kept))
     output.show(
         {
             "key": lost.hex(),
@@ -48,34 +71,7 @@ def report_loss(home: Path, key: bytes | None, since: datetime.date | None, *, s
             "set_aside": str(kept) if kept else None,
             "steps": [{"who": who, "what": what, "type": typed} for who, what, typed in steps],
         },
-        say("lost key  {key}", lost.hex()),
-        *(
-            [
-                say(
-                    "the key has signed {count} entry since that day; it stays valid, but will be marked as "
-                    "suspect",
-                    written.count,
-                    plural="the key has signed {count} entries since that day; they stay valid, but will be "
-                    "marked as suspect",
-                )
-            ]
-            if written
-            else []
-        ),
-        *(
-            [
-                say(
-                    "{count} entry in the outbox has not been accepted by the node, and cannot be decrypted "
-                    "without the lost key",
-                    unsent,
-                    plural="{count} entries in the outbox have not been accepted by the node, and cannot be "
-                    "decrypted without the lost key",
-                )
-            ]
-            if unsent
-            else []
-        ),
-        *([say("the workspace was archived in {path}", kept)] if kept else []),
+        *lines,
         Table(
             columns=headings(["who", "what", "command"]),
             rows=[(say_word("who", who), what, typed) for who, what, typed in steps],

@@ -201,31 +201,25 @@ def _show_attempts(tries: Sequence[_SendAttempt]) -> None:
     answer = answer_of(submit_result(list(entries.values()), delivery))
     findings = [finding for tried in tries for finding in tried.findings]
     entry_ids = {word: _entry_ids_with(findings, word) for word in REPORTED_FINDINGS}
-    certified = (
-        [
-            say(
-                "{count} more receipt is certified now",
-                len(entry_ids["certified"]),
-                plural="{count} more receipts are certified now",
-            )
-        ]
-        if entry_ids["certified"]
-        else []
-    )
+    parts = list(answer.parts)
     refused_now = sum(outcome.problem is not None for outcome in outcomes)
-    refused = (
-        [
+    if (count := last.refused - refused_now) > 0:
+        parts.append(
             say(
                 "refused entries: {count}. See the reasons with pledger outbox list; after fixing the "
                 "cause, type: pledger outbox send --again",
                 count,
             )
-        ]
-        if (count := last.refused - refused_now) > 0
-        else []
-    )
+        )
+    if count := len(entry_ids["certified"]):
+        parts.append(
+            say(
+                "{count} more receipt is certified now",
+                count,
+                plural="{count} more receipts are certified now",
+            )
+        )
     is_lacking = any(finding.word in ("bodies_refused", "cut_off") for finding in last.findings)
-    parts = [*answer.parts, *refused, *certified]
     if last.lost:
         parts.append(
             say(
@@ -264,12 +258,11 @@ def list_command(session: Session) -> None:
         ]
         for entry in entries
     ]
-    waiting = sum(entry.state == "waiting" for entry in entries)
-    todo = (
-        [say("entries waiting to be sent: {count}. To send them, type: pledger outbox send", waiting)]
-        if waiting
-        else []
-    )
+    todo = []
+    if waiting := sum(entry.state == "waiting" for entry in entries):
+        todo.append(
+            say("entries waiting to be sent: {count}. To send them, type: pledger outbox send", waiting)
+        )
     todo += [
         f"{entry.entry_id.hex()[:16]}: {advice}" for entry in entries if (advice := advice_on(entry.rule))
     ]
@@ -352,11 +345,9 @@ def _waiting_time(stored: OutboxEntry) -> str:
     if stored.state == "accepted":
         return ""
     hours = max(0, int(now().timestamp() * 1000) - stored.created_ms) // HOUR_MS
-    return (
-        say("{count} day", hours // 24, plural="{count} days")
-        if hours >= 48
-        else say("{count} hour", hours, plural="{count} hours")
-    )
+    if hours >= 48:
+        return say("{count} day", hours // 24, plural="{count} days")
+    return say("{count} hour", hours, plural="{count} hours")
 
 
 def _kinds_text(stored: OutboxEntry) -> str:

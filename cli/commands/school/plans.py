@@ -148,20 +148,17 @@ def enrolment_parts(enrolment: Enrolment) -> list[Part]:
     count = len(enrolment.chosen)
     plan = say("{count} pupil to enrol", count, plural="{count} pupils to enrol")
     classes = ", ".join(f"{name} ({size})" for name, size in enrolment.classes.items() if name)
-    parts = [
-        say("{pupils}, by class: {classes}", pupils=plan, classes=classes) if classes else plan,
-        *(
-            [say("Pupils already in the register, left unchanged: {count}", enrolment.here)]
-            if enrolment.here
-            else []
-        ),
+    parts: list[Part] = [
+        say("{pupils}, by class: {classes}", pupils=plan, classes=classes) if classes else plan
     ]
+    if enrolment.here:
+        parts.append(say("Pupils already in the register, left unchanged: {count}", enrolment.here))
     rows = [
         [child.row.cell, child.row.cells.get("name", ""), child.row.cells["class"], child.text]
         for child in enrolment.children
         if child.text
     ]
-    return [*parts, with_classes(["row", "name", "class", "what"], rows)] if rows else [*parts]
+    return [*parts, with_classes(["row", "name", "class", "what"], rows)] if rows else parts
 
 
 def with_classes(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
