@@ -455,10 +455,8 @@ class Outbox:
                 delete_unnamed_scans(database)
         facts = [(key, fact) for fact in stored.taken_back]
         database.conn.executemany("INSERT OR IGNORE INTO withdrawn_facts (entry, tag) VALUES (?, ?)", facts)
-        self._cache[name] = (
-            hashlib.sha256(sealed).digest(),
-            stored,
-        )  # an import reads its entries back at once
+        # An import reads its entries back at once.
+        self._cache[name] = hashlib.sha256(sealed).digest(), stored
 
     def _store_index_rows(self, database: Database, key: int, stored: OutboxEntry) -> None:
         """Replace the entry's rows in the index. An erased record can still be found by its hash."""
