@@ -7,7 +7,6 @@ command stops if the node refuses an entry, or if an answer has no valid proof.
 
 from __future__ import annotations
 
-import datetime
 import random
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -42,7 +41,7 @@ from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.sync.delivery import Delivery, Outcome
 from pledger.workspace.sync.erasures import Case, erasures_of
 from pledger.workspace.sync.receipts import ReceiptFinding
-from pledger.workspace.sync.session import Session, hold_session
+from pledger.workspace.sync.session import Session, hold_session, time_text
 
 REPORTED_FINDINGS = ("certified", "moved", "sent_again", "contradicts", "cut_off")
 """The results of renewing a receipt that the JSON answer reports. The other results appear in ``outbox
@@ -202,31 +201,25 @@ def _show_attempts(tries: Sequence[_SendAttempt]) -> None:
     answer = answer_of(submit_result(list(entries.values()), delivery))
     findings = [finding for tried in tries for finding in tried.findings]
     entry_ids = {word: _entry_ids_with(findings, word) for word in REPORTED_FINDINGS}
-    certified = (
-        [
-            say(
-                "{count} more receipt is certified now",
-                len(entry_ids["certified"]),
-                plural="{count} more receipts are certified now",
-            )
-        ]
-        if entry_ids["certified"]
-        else []
-    )
+    parts = list(answer.parts)
     refused_now = sum(outcome.problem is not None for outcome in outcomes)
-    refused = (
-        [
+    if (count := last.refused - refused_now) > 0:
+        parts.append(
             say(
                 "refused entries: {count}. See the reasons with pledger outbox list; after fixing the "
                 "cause, type: pledger outbox send --again",
                 count,
             )
-        ]
-        if (count := last.refused - refused_now) > 0
-        else []
-    )
+        )
+    if count := len(entry_ids["certified"]):
+        parts.append(
+            say(
+                "{count} more receipt is certified now",
+                count,
+                plural="{count} more receipts are certified now",
+            )
+        )
     is_lacking = any(finding.word in ("bodies_refused", "cut_off") for finding in last.findings)
-    parts = [*answer.parts, *refused, *certified]
     if last.lost:
         parts.append(
             say(
@@ -256,7 +249,7 @@ def list_command(session: Session) -> None:
     rows = [
         [
             entry.entry_id.hex()[:16],
-            _signing_time(entry),
+            time_text(entry.created_ms),
             _waiting_time(entry),
             say_word("state", entry.word),
             len(entry.records),
@@ -265,12 +258,11 @@ def list_command(session: Session) -> None:
         ]
         for entry in entries
     ]
-    waiting = sum(entry.state == "waiting" for entry in entries)
-    todo = (
-        [say("entries waiting to be sent: {count}. To send them, type: pledger outbox send", waiting)]
-        if waiting
-        else []
-    )
+    todo = []
+    if waiting := sum(entry.state == "waiting" for entry in entries):
+        todo.append(
+            say("entries waiting to be sent: {count}. To send them, type: pledger outbox send", waiting)
+        )
     todo += [
         f"{entry.entry_id.hex()[:16]}: {advice}" for entry in entries if (advice := advice_on(entry.rule))
     ]
@@ -348,21 +340,14 @@ def only_here_command(session: Session, *, yes: bool) -> None:
     )
 
 
-def _signing_time(stored: OutboxEntry) -> str:
-    moment = datetime.datetime.fromtimestamp(stored.created_ms / 1000, datetime.UTC)
-    return f"{moment:%Y-%m-%d %H:%M}"
-
-
 def _waiting_time(stored: OutboxEntry) -> str:
     """Return how long an entry has waited, as people read it; "" for an accepted entry."""
     if stored.state == "accepted":
         return ""
     hours = max(0, int(now().timestamp() * 1000) - stored.created_ms) // HOUR_MS
-    return (
-        say("{count} day", hours // 24, plural="{count} days")
-        if hours >= 48
-        else say("{count} hour", hours, plural="{count} hours")
-    )
+    if hours >= 48:
+        return say("{count} day", hours // 24, plural="{count} days")
+    return say("{count} hour", hours, plural="{count} hours")
 
 
 def _kinds_text(stored: OutboxEntry) -> str:
@@ -373,7 +358,7 @@ def _kinds_text(stored: OutboxEntry) -> str:
 def _entry_value(stored: OutboxEntry) -> dict[str, Any]:
     return {
         "entry_id": stored.entry_id.hex(),
-        "signed": _signing_time(stored),
+        "signed": time_text(stored.created_ms),
         "state": stored.state,
         "certified": stored.is_certified,
         "cosigned": list(stored.cosigned),

@@ -33,6 +33,7 @@ from pledger.drafts.rows import (
     CLASS_FIELDS,
     LOCAL_ID,
     SECOND_NUMBER,
+    YES,
     Draft,
     Row,
     SimilarIds,
@@ -44,6 +45,7 @@ from pledger.i18n import family_languages, say
 from pledger.workspace.model.local_ids import id_in_class
 from pledger.workspace.model.pupil import (
     LEVEL,
+    NUMBER_TAKEN,
     Children,
     Namesakes,
     Pupil,
@@ -213,6 +215,12 @@ def record_enrolment(
     return result
 
 
+def return_choices(local_ids: Iterable[str]) -> dict[str, str]:
+    """Return the answers to whether a newcomer is a different person than the leavers with these ids."""
+    choices = {local_id: say("No, this is {local_id}, who has come back", local_id) for local_id in local_ids}
+    return choices | {YES: say("Yes, this is a different person")}
+
+
 def _link_stays(session: Session, children: Iterable[ListedChild]) -> None:
     """Store who has come back. This comes before the signature, so that no crash leaves her stays apart."""
     for child in children:
@@ -313,12 +321,7 @@ class _ChildFinder:
         if known is None and not local_id:
             known = self._find_in_class(name, row.cells["class"], has_number=bool(number))
         if known is not None and not is_named(known.name, name):
-            text = say(
-                "in the register, number {local_id} belongs to {name}: a different person needs a different "
-                "number",
-                local_id=number,
-                name=known.name,
-            )
+            text = say(NUMBER_TAKEN, local_id=number, name=known.name)
             return ListedChild(row=row, state="wrong", pupil=known, text=text)
         if known is not None and known.local_id not in self._seen:
             self._seen.add(known.local_id)

@@ -64,7 +64,6 @@ a node that sends more must not fill the disk."""
 State: TypeAlias = Literal["waiting", "accepted", "refused"]
 Box: TypeAlias = Literal["own", "shared"]
 BOXES: tuple[Box, ...] = ("own", "shared")
-RandomBytes = Callable[[int], bytes]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -456,10 +455,8 @@ class Outbox:
                 delete_unnamed_scans(database)
         facts = [(key, fact) for fact in stored.taken_back]
         database.conn.executemany("INSERT OR IGNORE INTO withdrawn_facts (entry, tag) VALUES (?, ?)", facts)
-        self._cache[name] = (
-            hashlib.sha256(sealed).digest(),
-            stored,
-        )  # an import reads its entries back at once
+        # An import reads its entries back at once.
+        self._cache[name] = hashlib.sha256(sealed).digest(), stored
 
     def _store_index_rows(self, database: Database, key: int, stored: OutboxEntry) -> None:
         """Replace the entry's rows in the index. An erased record can still be found by its hash."""
