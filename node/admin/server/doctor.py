@@ -282,8 +282,6 @@ def _release_findings(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
             "{running} is running, but {installed} is installed", running=running, installed=VERSION
         )
         yield HealthFinding("other_release", detail)
-    elif "is_plain_restart" not in status["condition"]:  # release 0.5.0 and later builds share their number
-        yield HealthFinding("other_release", Sentence("an earlier build of {version} is running", VERSION))
 
 
 def _reader_findings(config: Config, node_status: Mapping[str, Any]) -> Iterator[HealthFinding]:
