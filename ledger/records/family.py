@@ -105,11 +105,9 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     because the node writes acts only once an hour.
     """
     if record.request is None:
-        return (
-            Sentence("a family's decision can be recorded only with the family's own signed request")
-            if is_act(record)
-            else ""
-        )
+        if is_act(record):
+            return Sentence("a family's decision can be recorded only with the family's own signed request")
+        return ""
     if not is_act(record):
         return Sentence("only the record of a family's decision may have a request attached")
     try:

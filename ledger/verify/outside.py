@@ -36,11 +36,8 @@ def require_witnesses(audit: Audit, policy: Policy) -> Report:
             report, "log.unwitnessed", Sentence("the witness policy file names no log of this ledger")
         )
     for name in sorted(named - agencies.keys()):
-        report = with_problem(
-            report,
-            "log.unwitnessed",
-            Sentence("the witness policy file names {agency}, which is in no version of the roster", name),
-        )
+        text = Sentence("the witness policy file names {agency}, which is in no version of the roster", name)
+        report = with_problem(report, "log.unwitnessed", text)
     demanded = named or {name for name, agency in agencies.items() if not agency.tree.limits.is_dropped}
     problems = list(report.problems)
     warnings = list(report.warnings)

@@ -37,80 +37,59 @@ class Parts:
     @property
     def record_proofs(self) -> RecordProofs:
         """The part that proves records to outsiders."""
-        return RecordProofs(access=self.access, sequencer=self.sequencer)
+        return RecordProofs(self.access, self.sequencer)
 
     @property
     def erasure_proofs(self) -> ErasureProofs:
         """The part that keeps the signed requests on which records were destroyed."""
-        return ErasureProofs(access=self.access, sequencer=self.sequencer)
+        return ErasureProofs(self.access, self.sequencer)
 
     @property
     def retention(self) -> Retention:
         """The part that destroys records after their last day."""
-        return Retention(access=self.access, sequencer=self.sequencer)
+        return Retention(self.access, self.sequencer)
 
     @property
     def questions(self) -> StaffQuestions:
         """The part that answers the questions of workspaces."""
-        return StaffQuestions(access=self.access, sequencer=self.sequencer, disputes=self.disputes)
+        return StaffQuestions(self.access, self.sequencer, self.disputes)
 
     @property
     def recovery(self) -> Recovery:
         """The part that gives a new computer its school's records."""
-        return Recovery(access=self.access, sequencer=self.sequencer, losses=self.losses)
+        return Recovery(self.access, self.sequencer, self.losses)
 
     @property
     def links(self) -> Links:
         """The part that answers people who have a link to some records."""
-        return Links(
-            access=self.access,
-            sequencer=self.sequencer,
-            losses=self.losses,
-            erasure_proofs=self.erasure_proofs,
-        )
+        return Links(self.access, self.sequencer, self.losses, self.erasure_proofs)
 
     @property
     def families(self) -> Families:
         """The part that answers the requests of families."""
         return Families(
-            access=self.access,
-            sequencer=self.sequencer,
-            losses=self.losses,
-            links=self.links,
-            erasure_proofs=self.erasure_proofs,
-            record_proofs=self.record_proofs,
-            retention=self.retention,
+            self.access,
+            self.sequencer,
+            self.losses,
+            self.links,
+            self.erasure_proofs,
+            self.record_proofs,
+            self.retention,
         )
 
     @property
     def paper(self) -> PaperRequests:
         """The part that handles the requests that staff enter on behalf of a family."""
-        return PaperRequests(
-            access=self.access,
-            sequencer=self.sequencer,
-            losses=self.losses,
-            links=self.links,
-            erasure_proofs=self.erasure_proofs,
-        )
+        return PaperRequests(self.access, self.sequencer, self.losses, self.links, self.erasure_proofs)
 
     @property
     def repeated_erasures(self) -> RepeatedErasures:
         """The part that repeats the erasures that a data loss has undone."""
-        return RepeatedErasures(
-            access=self.access,
-            sequencer=self.sequencer,
-            losses=self.losses,
-            erasure_proofs=self.erasure_proofs,
-        )
+        return RepeatedErasures(self.access, self.sequencer, self.losses, self.erasure_proofs)
 
     @property
     def catching_up(self) -> CatchingUp:
         """The part that lets staff resend requests after the node has lost data."""
         return CatchingUp(
-            access=self.access,
-            sequencer=self.sequencer,
-            losses=self.losses,
-            paper=self.paper,
-            repeated_erasures=self.repeated_erasures,
-            unknown_staff=self.unknown_staff,
+            self.access, self.sequencer, self.losses, self.paper, self.repeated_erasures, self.unknown_staff
         )

@@ -115,9 +115,8 @@ def _branch_members(
 
     notes = [*COSIGNED_FILES, *map(transition_file, versions)]
     files = {format_tree_path(log_path): layout.read_file(source, log_path) for log_path in map(path, notes)}
-    checkpoint = layout.read_file(
-        source, path("checkpoint")
-    )  # read last, so that no other checkpoint is newer
+    # Read last, so that no other checkpoint is newer.
+    checkpoint = layout.read_file(source, path("checkpoint"))
     pieces = {} if branch else dict(_evidence_members(source, origin))
     if checkpoint is None:
         yield from sorted(pieces.items())

@@ -88,11 +88,9 @@ class Scales:
         if scale not in self._values or mark.scale not in ("", LETTERS, scale):
             return False
         values = self._values[scale]
-        return (
-            mark.value in values["enum"]
-            if "enum" in values
-            else bool(re.fullmatch(values["pattern"], mark.value))
-        )
+        if "enum" in values:
+            return mark.value in values["enum"]
+        return bool(re.fullmatch(values["pattern"], mark.value))
 
     def marks(self, scale: str) -> Sequence[str]:
         """Return the marks of a scale; an empty sequence if the scale is a range of numbers."""

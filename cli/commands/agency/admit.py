@@ -146,12 +146,8 @@ def _agency_steps(config: Config, rosters: Sequence[Roster]) -> list[Step]:
     private = filter(None, (*config.networks, closed_network(config.url, config.url, config.networks)))
     networks = [word for network in private for word in ("--network", str(network))]
     root_key = [] if is_present(config.directory / ROOT_KEY_FILE) else ["--root-key", "ROOT_KEY"]
-    steps = [
-        (
-            say("The new agency creates its keys, and reads the CODE out to you"),
-            as_typed([*join, "--agency", "NAME", *url, *networks, "--dir", "FOLDER", "--no-wait"]),
-        )
-    ]
+    text = say("The new agency creates its keys, and reads the CODE out to you")
+    steps = [(text, as_typed([*join, "--agency", "NAME", *url, *networks, "--dir", "FOLDER", "--no-wait"]))]
     voting = ["pledger", "admit", "CODE"]
     accept = ["pledger", "join", "--dir", "FOLDER"]
     agencies = rosters[-1].agencies

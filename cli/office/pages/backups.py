@@ -59,12 +59,8 @@ def fetch_again(office: Office, request: PageRequest) -> Job:
     if missing.waiting or missing.failed:
         return GoTo("classes")
     if NAMES_ONLY.read(session.store):
-        return GoTo(
-            "classes",
-            Message(
-                say("For some people you were given only their names, so their records were not downloaded.")
-            ),
-        )
+        text = say("For some people you were given only their names, so their records were not downloaded.")
+        return GoTo("classes", Message(text))
     return GoTo(
         "classes", Message(say("This computer now has all the records that you are allowed to read."))
     )

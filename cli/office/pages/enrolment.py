@@ -73,11 +73,8 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     if not request.text("name") or request.text("change"):
         return _new_pupil_form(office, request)
     if notice is None:
-        return _new_pupil_form(
-            office,
-            request,
-            fault=say("Choose the privacy notice that the family was shown, and enter the date."),
-        )
+        fault = say("Choose the privacy notice that the family was shown, and enter the date.")
+        return _new_pupil_form(office, request, fault=fault)
     typed = {name: clean(request.text(name)) for name in _CHILD_FIELDS}
     level = typed["class_level"] or level_of_class(office.view().register.pupils.values(), typed["class"])
     if office.offers("classes") and (fault := _class_fault_of(typed, level)):

@@ -33,7 +33,7 @@ SCHOOL_COPY = "school-copy"
 existing ledgers have no other field for this."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class Recovery:
     """Answers a member of staff whose computer lacks records."""
 

@@ -39,7 +39,7 @@ class _Reason(ListForm, frozen=True, kw_only=True):
     """Kind and school year of the records that were destroyed for a family. Release 0.1.0 noted none."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class ErasureProofs:
     """Stores and shows the proofs of a node's erasures."""
 

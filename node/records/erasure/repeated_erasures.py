@@ -56,7 +56,7 @@ _UNDONE = "undone"
 _ANY_REQUEST = b""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class RepeatedErasures:
     """Repeats the erasures that a data loss has undone, from the proofs that staff resend."""
 

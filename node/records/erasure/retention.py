@@ -36,7 +36,7 @@ _SCHEDULE = "schedule"
 """Name under which the node stores the day that the schedule has reached."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class Retention:
     """Destroys the expired records of a node."""
 

@@ -624,11 +624,9 @@ def check_root(private: PrivateBodies, submission: Submission) -> list[Violation
         is_same = len(hashes) == header.records_count and records_root(hashes) == header.records_root
     except Malformed as error:
         return [violation("record.root", str(error))]
-    return (
-        []
-        if is_same
-        else [violation("record.root", "the records do not match the hash that was signed in the entry")]
-    )
+    if is_same:
+        return []
+    return [violation("record.root", "the records do not match the hash that was signed in the entry")]
 
 
 def check_scopes(

@@ -46,9 +46,8 @@ def shorten_each(records: Sequence[tuple[bytes, bytes]]) -> list[bytes]:
     owners = _replaced(_END.join([owner.replace(long, short) for owner, _ in records]), _OF_OWNER).split(_END)
     return [
         owner + _shorten_head(shown[:-SALT_BYTES]) + shown[-SALT_BYTES:].replace(long, short)
-        for owner, (_, shown) in zip(
-            owners, records, strict=False
-        )  # without records, split returns an empty part
+        # Without records, split returns an empty part.
+        for owner, (_, shown) in zip(owners, records, strict=False)
     ]
 
 

@@ -82,13 +82,9 @@ class WrappingKeys:
 
     def key(self, number: int) -> bytes | None:
         """Return the wrapping key with this number, or None if it was destroyed."""
-        return (
-            self.master
-            if number == MASTER
-            else next(
-                (wrapping_key.key for wrapping_key in self._keys if wrapping_key.number == number), None
-            )
-        )
+        if number == MASTER:
+            return self.master
+        return next((wrapping_key.key for wrapping_key in self._keys if wrapping_key.number == number), None)
 
     def load(self) -> None:
         """Read the key file, if present; raise `Damaged` if decryption fails."""

@@ -51,9 +51,8 @@ class Disputes:
             by_hash = {objection.hash: objection for objection in objections}
             for pseudonym in {objection.pseudonym for objection in objections}:
                 for record_hash, objection_hash in self._open_objections(access, pseudonym).items():
-                    if record := access.held(
-                        record_hash
-                    ):  # an objection to a waiting record is not the school's
+                    # An objection to a waiting record is not the school's.
+                    if record := access.held(record_hash):
                         yield Dispute(record, by_hash[objection_hash])
 
     def _open_objections(self, access: RecordAccess, pseudonym: bytes) -> dict[bytes, bytes]:

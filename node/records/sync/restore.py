@@ -65,7 +65,7 @@ class _StaffMember:
     """Whether the node has lost the clear text of a right. Then the key may be a clerk of any school."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class CatchingUp:
     """Accepts what staff resend after a data loss, and decides when each school can resume normal work."""
 
@@ -136,10 +136,8 @@ class CatchingUp:
             if self._blocks_all_schools(member):
                 unknown.add(key)
             yield
-        if (
-            self.losses.newest is None or self.losses.newest.id != loss.id
-        ):  # another loss came between two steps
-            return
+        if self.losses.newest is None or self.losses.newest.id != loss.id:
+            return  # another loss came between two steps
         self.unknown_staff[loss.id] = unknown
         if loss.is_over:
             return
@@ -212,9 +210,8 @@ class CatchingUp:
                 self.repeated_erasures.note_undo(first)
             if day_number(first.day) + DAYS_TO_CONFIRM + 1 < loss.since:  # the backup knew the outcome
                 continue
-            if second is not None or not _needs_confirmation(
-                first
-            ):  # else the colleague sends the whole request
+            # If the confirmation is missing, the colleague sends the whole request.
+            if second is not None or not _needs_confirmation(first):
                 unrecorded.append(index)
             if is_own:
                 self._keep(resend.requests[index])

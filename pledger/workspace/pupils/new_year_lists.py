@@ -45,11 +45,8 @@ def with_leavers(draft: YearDraft, register: Register, rows: Sequence[Row]) -> L
         elif fault := draft.day_fault(day, is_last=True):
             problems.append(row.problem("date", fault))
         elif listed.setdefault(pupil.pseudonym, step) != step:
-            problems.append(
-                row.problem(
-                    LOCAL_ID, Sentence("this pupil is in the list twice: keep one row for each pupil")
-                )
-            )
+            text = Sentence("this pupil is in the list twice: keep one row for each pupil")
+            problems.append(row.problem(LOCAL_ID, text))
     if problems:
         raise ListRefused(problems)
     here = [pupil for pupil in register.pupils.values() if pupil.is_here]
