@@ -41,7 +41,7 @@ from pledger.workspace.model.pupil import (
     second_number_fault,
 )
 from pledger.workspace.pupils.class_moves import (
-    move_pupils,
+    move_pupil,
     plan_move,
     warnings_about_move,
 )
@@ -257,9 +257,8 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
         return refuse(translated(step.fault))
     if not step.day:
         return refuse(say("Enter the first day in the new class."))
-    move = move_pupils(
-        session, [session.register.pupils[pupil.local_id]], step.class_name, step.day, step.level
-    )
+    current = session.register.pupils[pupil.local_id]
+    move, class_name = move_pupil(session, current, step.class_name, step.day, step.level)
     plan = plan_move(session, move)
     if plan.problems:
         if step.day > office.today.isoformat():
@@ -275,9 +274,9 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
                 ),
             )
         return refuse(*map(refusal_text, plan.problems))
-    new_class = class_text(move.classes[pupil.pseudonym], step.level)
-    rows = [(pupil.name, class_text(pupil.class_name, pupil.level), new_class)]
-    sign = partial(record_plan, plan=plan, named=PupilNames(classes=move.classes), offline=False)
+    rows = [(pupil.name, class_text(pupil.class_name, pupil.level), class_text(class_name, step.level))]
+    named = PupilNames(classes={pupil.pseudonym: class_name})
+    sign = partial(record_plan, plan=plan, named=named, offline=False)
     return propose(
-        office, session, shown, plan.records, sign, rows=rows, notes=warnings_about_move(session, move)
+        office, session, shown, plan.records, sign, rows=rows, notes=warnings_about_move(current, move)
     )

@@ -27,7 +27,7 @@ from pledger.errors import ListRefused, Usage
 from pledger.i18n import say, translated
 from pledger.workspace.model.gradebook import SchoolClass
 from pledger.workspace.model.pupil import Pupil, class_text, in_order, some_of
-from pledger.workspace.pupils.class_moves import Move, check_enrolments_unchanged, draft_move
+from pledger.workspace.pupils.class_moves import check_enrolments_unchanged, draft_move
 from pledger.workspace.pupils.enrolment import draft_leaving, read_enrolment, record_enrolment
 from pledger.workspace.pupils.new_year import (
     PREPARED_FROM_MONTH,
@@ -235,7 +235,7 @@ def _propose_steps(
     if faults:
         return refuse(*faults)
     if not are_leaving and flush_outbox(session) and not session.outbox.waiting():
-        check_enrolments_unchanged(session, Move(drafts=drafts))
+        check_enrolments_unchanged(session, drafts)
     numbered = [draft._replace(row=number) for number, draft in enumerate(drafts, start=1)]
     plan = make_plan(session, numbered, offline=False, again=True)
     if plan.problems:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import datetime
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
 
 from ledger.schema.record_types import school_year
 from pledger.drafts.names import level_in, usual_spelling
@@ -37,25 +36,13 @@ def level_to_type(class_name: str, level: str) -> str:
     return "" if level == level_in(class_name) else level
 
 
-@dataclass(slots=True, kw_only=True)
-class Move:
-    """The records that move pupils to a class, and the names of the classes.
-
-    Records do not contain these names.
-    """
-
-    drafts: list[Draft] = field(default_factory=list)
-    classes: dict[bytes, str] = field(default_factory=dict)
-    """Pseudonym to the name of the new class."""
-
-
-def check_enrolments_unchanged(session: Session, move: Move) -> None:
+def check_enrolments_unchanged(session: Session, moves: Sequence[Draft]) -> None:
     """Raise `ListRefused` if a colleague has withdrawn or corrected the present enrolment of a pupil.
 
     The class register on this computer does not know the colleague's change, so the pupil would move up from
     a wrong class.
     """
-    pupils = [session.register.pupils[draft.local_id] for draft in move.drafts]
+    pupils = [session.register.pupils[move.local_id] for move in moves]
     enrolled = [(pupil, enrolment) for pupil in pupils if (enrolment := pupil.enrolment) is not None]
     drafts = list[Draft]()
     writer = session.writer()
@@ -79,11 +66,11 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
         raise ListRefused([CellProblem(file=say("Move up"), text=text)])
 
 
-def plan_move(session: Session, move: Move) -> ListPlan:
-    """Check the enrolments of a move here and at the node. Nothing is signed."""
+def plan_move(session: Session, move: Draft) -> ListPlan:
+    """Check the enrolment of a move here and at the node. Nothing is signed."""
     if flush_outbox(session) and not session.outbox.waiting():
-        check_enrolments_unchanged(session, move)
-    return make_plan(session, move.drafts, offline=False, again=True)
+        check_enrolments_unchanged(session, [move])
+    return make_plan(session, [move], offline=False, again=True)
 
 
 def is_unusual(pupil: Pupil, move: Draft) -> bool:
@@ -94,46 +81,29 @@ def is_unusual(pupil: Pupil, move: Draft) -> bool:
     return steps not in (0, 1)
 
 
-def warnings_about_move(session: Session, move: Move) -> list[str]:
-    """Return warnings about pupils whose move to another class is unusual (`is_unusual`)."""
-    odd = dict[tuple[str, str], list[Draft]]()
-    for draft in move.drafts:
-        pupil = session.register.pupils[draft.local_id]
-        level = draft.fields["class_level"]
-        if is_unusual(pupil, draft):
-            odd.setdefault((pupil.level, str(level)), []).append(draft)
-    return [
-        say(
-            "{count} pupil would go from year {old} to year {new}. Pupils normally move up by one year, once "
-            "in a school year ({year}): {names}. Is that what you want?",
-            count=len(drafts),
-            old=old,
-            new=new,
-            year=drafts[0].period,
-            names=some_of([draft.local_id for draft in drafts]),
-            plural="{count} pupils would go from year {old} to year {new}. Pupils normally move up by one "
-            "year, once in a school year ({year}): {names}. Is that what you want?",
-        )
-        for (old, new), drafts in odd.items()
-    ]
+def warnings_about_move(pupil: Pupil, move: Draft) -> list[str]:
+    """Return a warning if a pupil's move to another class is unusual (`is_unusual`)."""
+    warning = say(
+        "{name} would go from year {old} to year {new}. Pupils normally move up by one year, once in a "
+        "school year ({year}). Is that what you want?",
+        name=pupil.name,
+        old=pupil.level,
+        new=move.fields["class_level"],
+        year=move.period,
+    )
+    return [warning] if is_unusual(pupil, move) else []
 
 
-def move_pupils(
-    session: Session, leaving: Sequence[Pupil], to_class: str, date: str, level: str = ""
-) -> Move:
-    """Draft the enrolment records that move pupils to a class; raise as `draft_move`.
+def move_pupil(session: Session, pupil: Pupil, to_class: str, day: str, level: str = "") -> tuple[Draft, str]:
+    """Return the enrolment that moves a pupil, and the name of the new class; raise as `draft_move`.
 
-    ``to_class`` can be a level alone. Then each pupil keeps the letter of the class.
+    ``to_class`` can be a level alone. Then the pupil keeps the letter of the class.
     """
-    move = Move()
-    writer = session.writer()
     to_class = usual_spelling(to_class)
+    move = draft_move(session.writer(), pupil, to_class, level or level_in(to_class), day)
     is_level_alone = to_class.isdecimal() and level in ("", to_class)
-    for pupil in leaving:
-        move.drafts.append(draft_move(writer, pupil, to_class, level or level_in(to_class), date))
-        keeps_letter = is_level_alone and level_in(pupil.class_name) == pupil.level
-        move.classes[pupil.pseudonym] = pupil.class_at(to_class) if keeps_letter else to_class
-    return move
+    keeps_letter = is_level_alone and level_in(pupil.class_name) == pupil.level
+    return move, pupil.class_at(to_class) if keeps_letter else to_class
 
 
 def draft_move(writer: WriterContext, pupil: Pupil, class_name: str, level: str, day: str) -> Draft:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pledger.errors import ListRefused
-from pledger.workspace.pupils.class_moves import move_pupils, warnings_about_move
+from pledger.workspace.pupils.class_moves import move_pupil, warnings_about_move
 from pledger.workspace.store.outbox import Outbox
 from tests.support.clerks import AS_CLASS, AS_MARKS, AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
@@ -248,9 +248,10 @@ def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk) -> None:
         ("8", "2025-09-01", 0),
     ):
         with at_work(clerk) as session:
-            pupils = [pupil for pupil in session.register.pupils.values() if pupil.class_name == "7а"]
-            asked = warnings_about_move(session, move_pupils(session, pupils, to, date))
-        assert len(asked) == is_odd and all("7a-01, 7a-02" in doubt for doubt in asked)
+            pupil = session.register.pupils["7a-01"]
+            move, _ = move_pupil(session, pupil, to, date)
+        asked = warnings_about_move(pupil, move)
+        assert len(asked) == is_odd and all(pupil.name in doubt for doubt in asked)
 
 
 def test_a_whole_entry_is_taken_back_by_its_name(clerk: Clerk) -> None:
