@@ -27,15 +27,15 @@ LABELS = dict(re.findall(r"(?m)^ .* ([A-Z])  ([a-z]+)  ", module.__doc__))
 def drawn_log() -> dict[str, Log]:
     """Build the branches of the drawing, by their letters."""
     a, b, c = forked([2, 1, 1])
-    e = reopened([c, a], kept=head_of(c.state))
-    work(e)
-    d = cut(e)
-    work(d, 2)
-    final = head_of(e.state)
-    f = dishonest(era_after([e], final, 3), nothing(final))
+    f = reopened([c, a], kept=head_of(c.state))
     work(f)
-    replace_root(e, final, next_era=4)
-    g = dishonest(era_after([e], final, 4), nothing(final), by="root 2")
+    d = cut(f)
+    work(d, 2)
+    final = head_of(f.state)
+    e = dishonest(era_after([f], final, 3), nothing(final))
+    work(e)
+    replace_root(f, final, next_era=4)
+    g = dishonest(era_after([f], final, 4), nothing(final), by="root 2")
     work(g)
     h = cut(g)
     work(g)
@@ -45,7 +45,7 @@ def drawn_log() -> dict[str, Log]:
 
 def test_each_branch_of_the_drawing_has_its_label() -> None:
     logs = drawn_log()
-    counted = tuple(head_of(logs[letter].state) for letter in "CEG")
+    counted = tuple(head_of(logs[letter].state) for letter in "CFG")
     standing = standing_with(list(logs.values()), certified=counted)
     closed = branches_of([logs["A"]])
 
