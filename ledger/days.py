@@ -5,6 +5,8 @@ from __future__ import annotations
 import datetime
 
 EPOCH = datetime.date(1970, 1, 1)
+HOURS_A_DAY = 24
+SECONDS_IN_HOUR = 3600
 
 
 def day_number(day: datetime.date) -> int:

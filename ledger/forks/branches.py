@@ -20,6 +20,7 @@ from typing import Protocol, TypeAlias
 
 from ledger.errors import MissingData
 from ledger.origin import Head
+from ledger.sentence import Sentence
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash
 
 History: TypeAlias = tuple[Head, ...]
@@ -27,6 +28,7 @@ History: TypeAlias = tuple[Head, ...]
 
 START = Head(1, 0, EMPTY_ROOT)
 """The log before its first leaf."""
+_MISSING = Sentence("the first {size} entries of era {era} are missing")
 
 
 class BranchReader(Protocol):
@@ -106,9 +108,7 @@ class Branches:
         while head.era > 1:
             branch = self.holding(head)
             if branch is None or branch.kept is None:
-                raise MissingData(
-                    "the first {size} entries of era {era} are missing", size=head.size, era=head.era
-                )
+                raise MissingData(_MISSING, size=head.size, era=head.era)
             head = branch.kept
             history.append(head)
         return tuple(reversed(history))
@@ -186,9 +186,7 @@ class Branches:
         """Return a branch that contains the log state ``head``; raise `MissingData` if there is none."""
         branch = self.holding(head)
         if branch is None:
-            raise MissingData(
-                "the first {size} entries of era {era} are missing", size=head.size, era=head.era
-            )
+            raise MissingData(_MISSING, size=head.size, era=head.era)
         return branch
 
     def _root(self, own: Head, size: int) -> bytes:

@@ -6,7 +6,7 @@ from collections.abc import Container, Sequence
 from datetime import date, timedelta
 from typing import TypeVar
 
-from ledger.schema.record_types import RecordSchema, starts_in
+from ledger.schema.record_types import WHOLE_YEAR, RecordSchema, starts_in
 
 Class = TypeVar("Class")
 
@@ -27,8 +27,6 @@ _LAST_DAYS = {
 _ENGLISH_LAST_DAYS = {"t1": (12, 20), "t2": (3, 31), "t3": (7, 20), "year": (7, 20)}
 """The same for a record schema without quarters: about the ends of the autumn, spring and summer terms."""
 TERMS = tuple(_LAST_DAYS)
-_WHOLE_YEAR = ("year", "final")
-"""The terms of year marks, final marks and examination results."""
 FIRST_MONTH = 9
 _HOLIDAYS = timedelta(days=14)
 """A pupil who changes class within this time after a term spends the whole next term in the new class."""
@@ -59,9 +57,9 @@ def is_later_term(year: str, term: str, other_year: str, other_term: str) -> boo
     """
     if year != other_year:
         return year > other_year
-    if term not in TERMS or other_term not in TERMS or other_term in _WHOLE_YEAR:
+    if term not in TERMS or other_term not in TERMS or other_term in WHOLE_YEAR:
         return False
-    return term in _WHOLE_YEAR or term_days(year, term, TERMS)[1] > term_days(year, other_term, TERMS)[1]
+    return term in WHOLE_YEAR or term_days(year, term, TERMS)[1] > term_days(year, other_term, TERMS)[1]
 
 
 def class_of_mark(enrolments: Sequence[tuple[str, Class]], first: date, last: date) -> Class | None:

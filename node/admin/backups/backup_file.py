@@ -25,6 +25,7 @@ from typing import IO, BinaryIO, cast
 from ledger import crypto
 from ledger.crypto import KEY_BYTES, NONCE_BYTES, STREAM_HEADER_BYTES, STREAM_OVERHEAD_BYTES
 from ledger.errors import Malformed, StoreError
+from ledger.sentence import Sentence
 from node.records.store.wrapping_keys import WrappingKeys
 from pledger.base import system
 from pledger.base.files import (
@@ -37,6 +38,9 @@ from pledger.base.files import (
 )
 
 _MAGIC = b"pledger/node-backup/v1\n"
+UNEXPECTED_FILE = Sentence(
+    "the backup contains an unexpected file {name}: was it made by a newer version of pledger?"
+)
 _NUMBER_BYTES = 8
 _LOCKED_KEY_BYTES = NONCE_BYTES + 16 + KEY_BYTES
 _PIECE_BYTES = 1 << 20
@@ -92,11 +96,7 @@ def open_backup(file: Path, wrapping: WrappingKeys) -> Iterator[Iterator[BackupM
         for member in tar:
             content = tar.extractfile(member) if member.isfile() else None
             if content is None:
-                raise Malformed(
-                    "the backup contains an unexpected file {name}: was it made by a newer version of "
-                    "pledger?",
-                    member.name,
-                )
+                raise Malformed(UNEXPECTED_FILE, member.name)
             yield BackupMember(
                 name=member.name, size_bytes=member.size, made_s=int(member.mtime), content=content
             )

@@ -13,6 +13,7 @@ from unicodedata import normalize
 
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.governance.events import Card
+from ledger.sentence import Sentence
 from node.directory.banned_keys import is_banned
 from node.directory.config import Config
 from node.directory.rosters import has_left, load_rosters
@@ -38,6 +39,7 @@ from pledger.base.keyfile import (
 )
 from pledger.errors import Usage
 
+WRONG_ROOT_KEY = Sentence("this is not the root key of {agency}: give the right file with --root-key")
 NODE_SECRETS = ("log", "witness", "node", "system", "sealing", "master")
 REGISTRAR = "registrar"
 ROTATED = (*(name for name in NODE_SECRETS if name not in ("log", MASTER)), REGISTRAR)
@@ -75,9 +77,7 @@ def check_root_key(config: Config, root: RootKey) -> None:
             config.agency,
         )
     if rosters[-1].agencies.get(config.agency) != root.signer.public_key:
-        raise Usage(
-            "this is not the root key of {agency}: give the right file with --root-key", config.agency
-        )
+        raise Usage(WRONG_ROOT_KEY, config.agency)
 
 
 def same_passphrase_error() -> Usage:

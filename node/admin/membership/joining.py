@@ -19,7 +19,7 @@ from ledger.log.layout import RosterPath, read_file
 from ledger.schema.vocabulary import shape_of
 from node.admin.folder import setup
 from node.admin.folder.agency import PUBLIC_FILE, AgencyPlan, read_public_files, write_public_file
-from node.admin.folder.keys import RootKey
+from node.admin.folder.keys import WRONG_ROOT_KEY, RootKey
 from node.admin.folder.setup import ChosenPassphrases
 from node.admin.membership.roster_drafts import check_recovery_handover
 from node.admin.membership.roster_votes import InstallPlan, apply_install
@@ -125,9 +125,7 @@ def ask_to_join(
     def signer() -> SigningKey:
         root = unlock()
         if root.signer.public_key != public.root_key:
-            raise Usage(
-                "this is not the root key of {agency}: give the right file with --root-key", config.agency
-            )
+            raise Usage(WRONG_ROOT_KEY, config.agency)
         return root.signer
 
     request = current_request(config.directory, applicant, ledger.rosters, signer, today)

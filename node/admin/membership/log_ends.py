@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 
+from ledger.days import SECONDS_IN_HOUR
 from ledger.errors import Conflict, MissingData, StoreError
 from ledger.forks.final_head import VoterFacts, check_end, leaves_cut_off, propose_end, states_cut_off
 from ledger.governance.roster import LogEnd, Roster, members_of
@@ -30,7 +31,6 @@ from node.store.log_state import StoredBranch
 from node.store.notes import VoteNote, write_note
 from node.store.pauses import LEAVING_FILE, VOTE_FILE, is_leaving, open_vote
 from node.witness.cosignature_history import CosignatureHistory
-from node.witness.witness import SECONDS_IN_HOUR
 from pledger.base.files import PUBLIC_MODE, make_folder, remove_files, replace_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from ledger.crypto import SEED_BYTES
+from ledger.days import SECONDS_IN_HOUR
 from ledger.errors import MissingData
 from ledger.forks.new_root import Confirmed, Inheritance, is_root_new, registrars_of
 from ledger.forks.reasons import KEY_STOLEN
@@ -53,7 +54,6 @@ from pledger.base.keyfile import SEALING, public_key_of, read_public_keys, use_o
 from pledger.errors import Usage
 
 FORK = "fork"
-SECONDS_IN_HOUR = 3600
 _NEED_NEW_WITNESS_KEY = (FORK, "restored")
 """Repair reasons that require a new witness key. Another copy of the node may have cosigned checkpoints that
 this database does not know, so signing with the same key could contradict them."""

@@ -15,7 +15,7 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
-from ledger.days import day_of
+from ledger.days import SECONDS_IN_HOUR, day_of
 from ledger.errors import LedgerError, Malformed, StoreError
 from ledger.sentence import Sentence, joined
 from node.admin.backups.backup import forgotten_backup, is_half_restored, place_warnings
@@ -53,7 +53,6 @@ from pledger.protocol.messages import (
 )
 from pledger.protocol.procedures import fetch_json
 
-SECONDS_IN_HOUR = 3600
 LOOPBACK = "127.0.0.1"
 CERTIFICATE_DAYS = 14
 """Days before expiry at which a certificate is reported. ACME clients renew it 30 days before expiry."""

@@ -42,7 +42,7 @@ from ledger.records.portfolio import (
     record_identity,
 )
 from ledger.records.private_entry import PrivateBodies
-from ledger.records.record import PSEUDONYM_BYTES, SALT_BYTES, Record, parse_record
+from ledger.records.record import PSEUDONYM_BYTES, SALT_BYTES, Record
 from ledger.records.requests import KEY_KIND
 from ledger.records.rights import MARK_BYTES, is_feed, is_own, usable_scopes
 from ledger.rules import violation
@@ -611,8 +611,8 @@ def misfiled_chain(withdrawal: Record, bodies: BodyStore) -> list[bytes]:
     record_hash = withdrawal.supersedes
     while record_hash is not None and record_hash not in hashes:
         hashes.append(record_hash)
-        body = bodies.get(record_hash)
-        record_hash = None if body is None else parse_record(body.owner, body.shown).supersedes
+        record = bodies.record(record_hash)
+        record_hash = None if record is None else record.supersedes
     return hashes
 
 

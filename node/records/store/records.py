@@ -20,6 +20,7 @@ from typing import NamedTuple
 from ledger.entry import RECORDS_MAX
 from ledger.errors import StoreError
 from ledger.origin import Place
+from ledger.records.record import Record, parse_record
 from ledger.verify.report import BodyState
 from node.records.store import ending_secrets, erasures, lost_keys
 from node.records.store.body_encryption import Body, encrypt_each, open_body
@@ -247,6 +248,11 @@ class BodyStore:
             if isinstance(body, Body):
                 return body
         return None
+
+    def record(self, record_hash: bytes) -> Record | None:
+        """Decrypt and return the record with this hash, or None if its content is not stored."""
+        body = self.get(record_hash)
+        return None if body is None else parse_record(body.owner, body.shown)
 
     def state(self, record_hash: bytes) -> BodyState:
         """Return the state of a record's body: "held", "erased" or "missing".

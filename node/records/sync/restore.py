@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ledger import codec
-from ledger.days import day_number
+from ledger.days import HOURS_A_DAY, day_number
 from ledger.errors import Malformed, Refused, VerificationError, Violation
 from ledger.governance.authorization import Author
 from ledger.governance.events import parse_scope
@@ -31,13 +31,12 @@ from ledger.records.portfolio import Portfolio, add_all, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND, Envelope, slip_of
 from ledger.records.rights import is_in_force, mark_of, may_confirm, may_speak_for
-from ledger.rules import violation
 from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
 from node.own_log.sequencer import Sequencer
 from node.records.access.read import RecordAccess
 from node.records.erasure.repeated_erasures import RepeatedErasures
-from node.records.family.paper import PaperRequests
+from node.records.family.paper import PaperRequests, request_refused
 from node.records.intake.admission import SLIPS_ALIAS
 from node.records.store.losses import Loss, Losses
 from node.turns import Steps, finish
@@ -50,7 +49,6 @@ OPEN_MAX = 4096
 _KEPT = "resent_request"
 _RESENT = "resent"
 _LISTED = "listed"
-_HOURS_A_DAY = 24
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -112,7 +110,7 @@ class CatchingUp:
     def confirm_slips(self, unit: str, digest: bytes, author: Author, hour: int) -> dict[str, Any]:
         """Note that a school's list of slips is right; raise `Refused` if the list has changed since."""
         if digest != self._slips_of(unit, author).digest:
-            raise _refused(Sentence("the list of slips has changed: check it again"))
+            raise request_refused(Sentence("the list of slips has changed: check it again"))
         self._note(author.key, _LISTED, unit, digest)
         self._settle_school(unit, hour)
         answer = self._count_confirmations(unit, digest, hour)
@@ -194,7 +192,7 @@ class CatchingUp:
     def _take(self, resend: Resend, asked: Envelope, author: Author, loss: Loss, hour: int) -> ResendAnswer:
         """Record resent requests that the node has lost, store those that fail, and apply erasure proofs."""
         if self.losses.has_fact(asked.key, _RESENT):
-            raise _refused(
+            raise request_refused(
                 Sentence("the holder of this key has already finished resending requests after the data loss")
             )
         parsed = [request.envelopes() for request in resend.requests]
@@ -316,9 +314,9 @@ class CatchingUp:
         admission = self.access.admission()
         mark = mark_of(unit)
         if not any(may_confirm(scope, mark) for scope in admission.scopes_of(author)):
-            raise _refused(Sentence("only staff of the organisation can see and confirm its slips"))
+            raise request_refused(Sentence("only staff of the organisation can see and confirm its slips"))
         if not self.losses.is_waiting(mark):
-            raise _refused(
+            raise request_refused(
                 Sentence("this organisation's slips are working again, so there is nothing to confirm")
             )
         alias = SLIPS_ALIAS + mark.hex()
@@ -343,7 +341,7 @@ class CatchingUp:
         mark = mark_of(unit)
         rights = list[list[Scope]]()
         for key in self.access.keys_at([unit]):
-            author = self.access.judge_key(key, hour // _HOURS_A_DAY)
+            author = self.access.judge_key(key, hour // HOURS_A_DAY)
             if not isinstance(author, Violation) and self.losses.has_fact(key, _LISTED, unit, digest):
                 scopes = self.access.admission().scopes_of(author)
                 rights.append([scope for scope in scopes if may_confirm(scope, mark)])
@@ -387,13 +385,9 @@ def _value_of(form: object) -> dict[str, Any]:
 
 def not_restored() -> Refused:
     """Return the refusal of a request that does not refer to the node's latest data loss."""
-    return _refused(
+    return request_refused(
         Sentence(
             "this request does not match the node's latest data loss: it has had none, or has been "
             "repaired or restored again since. Try again"
         )
     )
-
-
-def _refused(text: str) -> Refused:
-    return Refused((violation("record.request", text),))

@@ -39,7 +39,7 @@ from pledger.protocol.procedures import (
     fetch_consistency,
     fetch_receipt,
 )
-from pledger.workspace.store.folder import Target
+from pledger.workspace.store.folder import NO_CARD, Target
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -91,11 +91,7 @@ class Cards:
                 origin=origin,
             ).with_advice("receipt.old_era")
         if era_keys is None:
-            raise VerificationError(
-                "the node has no card for the log {origin} that is signed with the agency's root key in the "
-                "roster",
-                origin,
-            )
+            raise VerificationError(NO_CARD, origin)
         return verifier_of(str(origin), era_keys.card.log_key)
 
     def logs_of(self, agency: str) -> tuple[NoteVerifier, ...]:
