@@ -1,8 +1,7 @@
 """Runs an earlier revision and the work tree in turns: ``python -m tools.bench.compare REVISION``.
 
-It compares six main lines, or with ``--only PART`` all lines of that part at their full sizes.
+It compares five main lines, or with ``--only PART`` all lines of that part at their full sizes.
 Each side is measured by its own benchmarks, with the same sizes, the same Python and the same libraries.
-Only for verifying one record, the commands of both sides ask the nodes of the work tree.
 Libraries that only the earlier revision needs are installed into a temporary folder.
 """
 
@@ -23,7 +22,7 @@ from typing import Any
 
 from tests import clock
 from tests.support.agencies import REPOSITORY
-from tools.bench import one_record, report, starting
+from tools.bench import report, starting
 from tools.bench.__main__ import PARTS
 from tools.bench.measuring import Measurement, Size, scratch_folder
 from tools.bench.revisions import TODAY, Side, check_out
@@ -120,9 +119,7 @@ def main() -> None:
         for side in (earlier, TODAY):
             for package in ("ledger", "pledger", "node", "cli"):
                 compileall.compile_dir(side.tree / package, quiet=1)
-        if options.only == "one_record":
-            works = _one_record(earlier, scratch, size)
-        elif options.only:
+        if options.only:
             works = _lines_of_part(earlier, options.only, scratch, size)
         else:
             works = _main_lines(earlier, scratch, size)
@@ -132,7 +129,7 @@ def main() -> None:
 
 
 def _main_lines(earlier: Side, scratch: Path, size: Size) -> Iterator[Measurement]:
-    """Yield two commands and the `LINES`, each with the earlier revision as its reference."""
+    """Yield the start of a command and the `LINES`, each with the earlier revision as its reference."""
     yield Measurement(
         name="processor time of `pledger import --help`",
         unit="s",
@@ -143,7 +140,6 @@ def _main_lines(earlier: Side, scratch: Path, size: Size) -> Iterator[Measuremen
         reference_name=earlier.name,
         warm_up=True,
     )
-    yield from _one_record(earlier, scratch, size)
     for line in LINES:
         with _workers(earlier, line.part, line.sizes, scratch, size) as (old, new):
             yield Measurement(
@@ -153,16 +149,6 @@ def _main_lines(earlier: Side, scratch: Path, size: Size) -> Iterator[Measuremen
                 ours=new.find(line.beginnings).ours,
                 reference_name=earlier.name,
             )
-
-
-def _one_record(earlier: Side, scratch: Path, size: Size) -> Iterator[Measurement]:
-    """Yield the line of `one_record`, which release 0.4.0 and earlier ones lack."""
-    folder = scratch / "one_record"
-    one_record.prepare(folder, size)
-    with without_scrubs(folder), closing(one_record.works(folder, size)) as works:
-        for line in works:
-            reference = partial(one_record.verify, folder, earlier.tree, earlier.libraries)
-            yield replace(line, reference=reference, reference_name=earlier.name)
 
 
 def _lines_of_part(earlier: Side, part: str, scratch: Path, size: Size) -> Iterator[Measurement]:

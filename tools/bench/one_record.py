@@ -42,7 +42,7 @@ def works(scratch: Path, size: Size) -> Generator[Measurement, None, None]:
         yield Measurement(
             name=f"processor time of `pledger verify PROOF`, {ENTRIES[size]:,} entries",
             unit="s",
-            ours=partial(verify, scratch, REPOSITORY),
+            ours=partial(_verify, scratch),
             at_least=False,
             rounds=3,
             warm_up=True,
@@ -51,11 +51,11 @@ def works(scratch: Path, size: Size) -> Generator[Measurement, None, None]:
         nodes.end()
 
 
-def verify(scratch: Path, tree: Path, libraries: Path | None = None) -> float:
-    """Verify the proof with the code in ``tree``, and return the command's processor time."""
+def _verify(scratch: Path) -> float:
+    """Verify the proof, and return the command's processor time."""
     issuer, _ = filled.reopened(scratch, PAIR).values()
     options = ("--ledger", issuer.invitation, "--from", issuer.url, "--level", "certified")
-    return run_python(tree, "-m", "cli.main", "verify", str(scratch / PROOF), *options, libraries=libraries)
+    return run_python(REPOSITORY, "-m", "cli.main", "verify", str(scratch / PROOF), *options)
 
 
 def _prove_new_mark(issuer: Agency) -> bytes:
