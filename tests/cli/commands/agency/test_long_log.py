@@ -163,6 +163,9 @@ def test_join_finds_a_grant_and_a_revocation(tmp_path: Path, nodes: Nodes) -> No
 def test_a_node_cannot_make_up_a_grant(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, lie: str
 ) -> None:
+    lies: list[Response] = []
+    honest = routes._key_response
+    monkeypatch.setattr(routes, "_key_response", lambda *asked: lies.pop() if lies else honest(*asked))
     agency, home = served(tmp_path, nodes), tmp_path / "head"
     own = bytes.fromhex(join(agency, home)["key"])
     granted = key("other").public_key if lie == "grant of another key" else own
@@ -174,12 +177,12 @@ def test_a_node_cannot_make_up_a_grant(
     checkpoint = Checkpoint(origin=str(agency.origin), size=1, root=leaf.hash)
     note = sign_checkpoint(checkpoint, key("thief" if lie == "not in the log" else "district log"))
     receipt = format_proof(TlogProof(extra=leaf.raw, index=0, hashes=(), checkpoint=note))
-    answer = Response(status=200, body=receipt, content_type=TEXT)
-    monkeypatch.setattr(routes, "_key_response", lambda *_: answer)
+    lies.append(Response(status=200, body=receipt, content_type=TEXT))
     if lie == "not in the log":
         say("join", "--home", home, code=1)
     else:
         assert not join(agency, home)["is_admitted"]
+    assert not lies, "the command never asked for the grant"
 
 
 def test_a_card_that_the_root_key_has_not_signed_makes_no_workspace(

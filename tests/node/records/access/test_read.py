@@ -335,7 +335,7 @@ def test_only_the_listed_modules_open_bodies() -> None:
     opening = {
         path.relative_to(REPOSITORY).as_posix()
         for path in (REPOSITORY / "node").rglob("*.py")
-        if re.search(r"\bbodies\.get\(|(open|unlock)_body\(|journal\.waiting\(", path.read_text())
+        if re.search(r"\bbodies\.(get|record)\(|(open|unlock)_body\(|journal\.waiting\(", path.read_text())
     }
     # admission judges by them, hourly_entry enters the journal, retention destroys, endings looks at the
     # kind, and a backup is proved by what opens: none of these answers anybody
