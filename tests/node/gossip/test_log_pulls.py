@@ -9,8 +9,11 @@ import pytest
 from ledger.errors import LaterLeaf
 from ledger.origin import Origin
 from ledger.tlog.tiles import encode_bundle
+from node.gossip.log_pulls import RETRY_S
 from node.service.health import status_findings
 from node.service.status import status_of
+from pledger.protocol.messages import Response
+from tests.support.forking_nodes import begin, open_second_era, plan
 from tests.support.memory_ledger import HOUR, MemorySource
 from tests.support.remedies import ending
 from tests.support.served_files import answer_from
@@ -39,6 +42,21 @@ def test_a_false_log_is_named_until_the_true_log_arrives(net: Net) -> None:
     assert "from district" in centre.node.replicas.pull_errors[str(DISTRICT)]
     show(net, log.files())
     assert centre.held("district") == 1 and not centre.node.replicas.pull_errors
+
+
+def test_an_error_of_a_closed_era_ends_with_its_cause(net: Net) -> None:
+    """Nobody announces that era again, because it never grows."""
+    begin(net)
+    open_second_era(net, plan(net, reason_code="restored"))
+    net.wait(120)
+    centre = net.peers["centre"]
+    garbled = Response(status=200, body=b"no checkpoint")
+    path = "/log/district/1/checkpoint"
+    net.lies["district"] = lambda request, answer: garbled if request.path == path else answer
+    net.loop.call_soon(centre.service.pulls.schedule.send, "district", DISTRICT)
+    net.wait_for(lambda: str(DISTRICT) in centre.node.replicas.pull_errors, 10)
+    del net.lies["district"]
+    net.wait_for(lambda: not centre.node.replicas.pull_errors, 2 * RETRY_S)
 
 
 def test_a_signed_leaf_of_a_later_format_asks_for_an_upgrade(net: Net) -> None:
