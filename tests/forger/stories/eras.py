@@ -165,6 +165,7 @@ def a_repair_drops_a_certified_branch() -> Attempts:
     won = scene.record()
     aside, _ = _fork(scene)
     certify(aside.log)
+    scene.truth.note_published(aside.log)
     telling = liar(scene.world, branch_of(scene.log), branch_of(aside.log))
     yield from scene.beside(won.proof(), telling, scene.publish(_repair(scene.log)), FORKED)
 
