@@ -119,7 +119,8 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     assert (origins[held], origins[waiting]) == ("test/district/1", SECOND)
     assert clerk.type("outbox", "send").stderr == ""
     verify_proofs(town, clerk, tmp_path, [held, waiting])
-    assert "1 entry was moved into the repaired log" in colleague.type("outbox", "send").stderr
+    said = colleague.type("outbox", "send")
+    assert "1 entry was moved into the repaired log, and has a new receipt" in said.stderr
     assert listed(colleague)[lone]["certified"] and len(colleague.ask("show", lone)["earlier_receipts"]) == 1
     assert "before    index 5 of test/district/1" in colleague.type("show", lone).stdout
     verify_proofs(town, colleague, tmp_path / "colleague-proofs", [lone])
