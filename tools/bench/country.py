@@ -17,7 +17,7 @@ from pathlib import Path
 
 from pledger.protocol.pace import pace_s
 from tests import clock
-from tests.support.agencies import Nodes, found_agencies
+from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tools.bench import stand_ins
 from tools.bench.gossiping import AGENCIES, INTERVALS
 from tools.bench.measuring import Measurement, SharedRounds, Size
@@ -27,6 +27,8 @@ from tools.bench.starting import environment
 
 RELEASE = "0.4.0"
 RELEASE_COMMIT = "e764fc9e"
+RECORD_SCHEMA = REPOSITORY / "tests" / "releases" / RELEASE / "record-schema-russia.json"
+"""Both sides run in a ledger as the release founded it, because the release cannot read a new one."""
 WORKER = Path(__file__).with_name("country_worker.py")
 APPENDS_PER_S = 22
 BUSY_S: dict[Size, float] = {"quick": 4.0, "full": 46.0}
@@ -83,7 +85,8 @@ def _busy_node(scratch: Path, size: Size, side: Side) -> dict[str, float]:
     """Run a node of ``side`` among stand-ins that publish as often as its own nodes would."""
     folder = scratch / "busy" / side.name
     names = [f"agency-{number:02}" for number in range(AGENCIES[size])]
-    real, *others = found_agencies(folder, names, **INTERVALS).values()
+    record_schema = json.loads(RECORD_SCHEMA.read_bytes())
+    real, *others = found_agencies(folder, names, record_schema=record_schema, format=1, **INTERVALS).values()
     put_off_scrubs(folder)
     path = clock.python_path(side.tree, side.libraries)
     nodes = Nodes(within=lambda agency: ["env", f"--chdir={side.tree}", f"PYTHONPATH={path}"])
