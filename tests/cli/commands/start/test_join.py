@@ -276,12 +276,13 @@ def test_a_new_invitation_hides_no_version_from_a_waiting_agency(founder: NewUse
 
 
 def test_an_id_that_went_to_another_key_is_not_joined(founder: NewUser) -> None:
-    (sport, _), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
+    (sport, too_late), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
     twin = beside(founder, "twin")
     code = twin.ask("join", invitation_of(founder), "--agency", "sport", "--url", twin.url)["check_code"]
     founder.say("admit", code, other, "--yes")
     assert "to another root key" in sport.say("join", "--yes", code=4)
     assert "is already admitted" in founder.say("admit", code, "--yes", code=4)
+    assert "is already taken" in founder.say("admit", too_late, "--yes", code=4)
 
 
 def test_a_private_address_needs_the_operators_word(founder: NewUser) -> None:
