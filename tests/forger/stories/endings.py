@@ -134,11 +134,12 @@ def a_pupil_shows_what_has_no_ending() -> Attempts:
     old = scene.record()
     scene.replace(old)
     yield from scene.judged(old, says=UNKNOWN)
-    scene.first_prize()
+    prize = scene.first_prize()
     mark = scene.record(record())
     scene.replace(mark)
     for won in (old, mark):
         yield from scene.judged(won, says=UNKNOWN)
+    yield from scene.both_ways(saved([prize, mark]), scene.publish(), VERIFIED, says=UNKNOWN)
     yield from scene.judged(scene.record(record(result_type="exam_oge", term="year")), says=LIVE)
 
 

@@ -111,8 +111,10 @@ def records_outlast_two_repairs() -> Attempts:
     yield from scene.both_ways(kept.proof(), scene.publish(replace(second, kept={})) | branch, FORKED)
     files = scene.publish(second, _repair(second, scene.log, era=3)) | branch
     yield from scene.beside(kept.proof(), Node(scene.publish() | branch), files, VERIFIED)
-    unforgiving = liar(scene.world, branch_of(scene.log), branch_of(second), evidence=[evidence])
-    yield scene.attempt(kept.proof(), [unforgiving], VERIFIED)
+    of_rival = evidence_of(*(replace(log, log_key_name="rival") for log in (scene.log, moved.log)))
+    for piece in (evidence, of_rival):
+        unforgiving = liar(scene.world, branch_of(scene.log), branch_of(second), evidence=[piece])
+        yield scene.attempt(kept.proof(), [unforgiving], VERIFIED)
     yield from scene.both_ways(kept.proof(), files, VERIFIED)
     yield from scene.both_ways(moved.proof(), files, VERIFIED, says="which a repair has replaced")
 
