@@ -161,9 +161,13 @@ def _pupil(clerk: int, number: int) -> str:
 
 
 def _class_list(number: int) -> list[Record]:
-    """Return marks of the first clerk's pupils, in subjects that only the list with this number has."""
-    cells = itertools.product(range(LIST_PUPILS), range(LIST_SUBJECTS))
-    return [mark(_pupil(0, pupil), f"l{number}s{subject}", number=number) for pupil, subject in cells]
+    """Return the marks of a class, in subjects that only the list with this number has.
+
+    The classes take turns, because a node limits the marks of one pupil.
+    """
+    pupils = [_pupil(number % CLIENTS, seat) for seat in range(LIST_PUPILS)]
+    cells = itertools.product(pupils, range(LIST_SUBJECTS))
+    return [mark(pupil, f"l{number}s{subject}", number=number) for pupil, subject in cells]
 
 
 def _parts(values: Sequence[str], size: int) -> Iterator[Sequence[str]]:
