@@ -20,6 +20,12 @@ class Usage(Malformed):
     """The arguments are not valid for this operation. The message says what to change."""
 
 
+def check_not_empty(name: str, text: str) -> None:
+    """Raise `Usage` if the argument ``name`` is empty or blank, as after a script's unset variable."""
+    if not text.strip():
+        raise Usage("{name} is empty: give it a value. In a script, check where the value comes from", name)
+
+
 class Undone(LedgerError):
     """A prerequisite is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 

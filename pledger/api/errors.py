@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
@@ -9,7 +10,7 @@ from ledger.errors import LedgerError, Refused
 from pledger import __all__ as exported_names
 from pledger.api.results import Problem, Rejected
 from pledger.drafts.rows import LOCAL_ID
-from pledger.errors import CellProblem, ListRefused
+from pledger.errors import CellProblem, ListRefused, check_not_empty
 from pledger.i18n import in_language
 from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
 
@@ -38,6 +39,14 @@ def public_errors(**arguments: str) -> Iterator[None]:
         if exported is type(error):
             raise
         raise exported(error.args[0]) from error
+
+
+def check_given(**arguments: str | os.PathLike[str] | None) -> None:
+    """Raise `Malformed` for an empty path, address or id. Only None means "not given"."""
+    with public_errors():
+        for name, value in arguments.items():
+            if value is not None:
+                check_not_empty(name, os.fspath(value))
 
 
 def _public_problem(problem: CellProblem, arguments: Mapping[str, str]) -> Problem:

@@ -11,7 +11,7 @@ from ledger.days import start_of_hour
 from ledger.errors import Malformed, VerificationError
 from ledger.proofs.entry_name import format_place
 from pledger.api.audit import named_trust
-from pledger.api.errors import public_errors
+from pledger.api.errors import check_given, public_errors
 from pledger.base.files import disk_errors
 from pledger.dossier.addresses import open_source
 from pledger.dossier.log_tail import LAST_DEFAULT, LogTail, TailReader, TailRow
@@ -67,6 +67,7 @@ def read_log(
         for entry in read_log("dossier.zip", invitation, agency="district"):
             print(entry.place, entry.id, entry.is_certified)
     """
+    check_given(source=source, agency=agency)
     trust = named_trust(ledger_id)
     if last < 1:
         raise Malformed("{name} must be {form}", name="last", form=">= 1")

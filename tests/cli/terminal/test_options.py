@@ -103,3 +103,51 @@ def test_a_group_without_a_command_shows_its_help(path: str) -> None:
         assert done.stderr.split() == typed(*path.split(), *language, "--help").stdout.split()
         assert len(done.stderr.splitlines()) > 5
     assert json.loads(typed(*path.split(), "--json").stdout)["exit_code"] == output.USAGE
+
+
+VALUES = [
+    pytest.param(path, param, id=f"{path} {param.opts[0]}")
+    for path, found in all_commands().items()
+    for param in found.params
+    if not getattr(param, "is_flag", False)
+]
+"""Every argument, and every option that takes a value."""
+EMPTY_MEANS_NONE = ("--town", "--telephone")
+
+
+def words_for(path: str, param: click.Parameter, value: str) -> list[str]:
+    """Return a command line that gives this value to a parameter, and "x" to all other arguments."""
+    arguments = [one for one in all_commands()[path].params if isinstance(one, click.Argument)]
+    option = [param.opts[0], *[value] * param.nargs] if isinstance(param, click.Option) else []
+    return [*path.split(), *option, *(value if one is param else "x" for one in arguments)]
+
+
+@pytest.mark.parametrize(("path", "param"), VALUES)
+def test_an_empty_value_never_means_not_given(
+    path: str, param: click.Parameter, received: list[dict[str, Any]]
+) -> None:
+    """A script's empty variable must not select the default ledger, node or folder."""
+    for value in ("", " \t"):
+        done = CliRunner().invoke(pledger, words_for(path, param, value))
+        if param.opts[0] in EMPTY_MEANS_NONE:
+            assert "is empty" not in done.stderr
+        else:
+            name = param.opts[0] if isinstance(param, click.Option) else param.human_readable_name.strip("[]")
+            assert f"{name} is empty: give it a value" in " ".join(done.stderr.split())
+            assert (done.exit_code, received) == (output.USAGE, [])
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["verify", ""],
+        ["verify", "--ledger="],
+        ["export", "--from", "http://node.example", "--from", "", "-o", "copy.zip"],
+        ["withdraw", "d50399563369daf0", ""],
+        ["--home", "", "status"],
+    ],
+    ids=" ".join,
+)
+def test_an_empty_value_is_reported_in_json_wherever_it_stands(words: list[str]) -> None:
+    done = CliRunner().invoke(pledger, [*words, "--json"])
+    assert done.exit_code == output.USAGE and "is empty" in json.loads(done.stdout)["text"]
