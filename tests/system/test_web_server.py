@@ -69,6 +69,15 @@ def test_the_web_server_passes_on_whom_a_trusted_load_balancer_names(tmp_path: P
 
 
 @pytest.mark.slow
+def test_the_node_learns_which_of_its_addresses_a_wallet_has_asked(tmp_path: Path) -> None:
+    async def host(request: Request) -> Response:
+        return Response(status=200, body=request.headers["Host"].encode())
+
+    with http_server(host, "127.0.0.1") as node_port, nginx(tmp_path, node_port) as port:
+        assert ask(port, "GET /.well-known/did.json HTTP/1.1").endswith("\r\n\r\nschool.example")
+
+
+@pytest.mark.slow
 def test_staff_never_wait_for_a_reader(tmp_path: Path) -> None:
     """A reader may be frozen or flooded. The node gets the same body, and the true address."""
     asker = Asker(

@@ -100,6 +100,7 @@ proxy_cache_path /var/lib/nginx/{host}-{port} keys_zone={host}-{port}:64k;
     location / {{
         proxy_pass http://{listen};
         proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+        proxy_set_header Host $http_host;
         error_page 502 504 = @away;
 
         # Only what every family's page fetches is cached. Add nothing: programs need fresh answers.

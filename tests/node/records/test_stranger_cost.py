@@ -88,4 +88,4 @@ def test_the_status_list_shows_each_change_at_once(school: School, parent: Paren
     for hour in range(24):
         finish(awards.revoke_outdated(HOUR + hour))
     assert valid_places(school) == 1
-    assert awards.status_list(0, HOUR + 1)["validFrom"] > awards.status_list(0, HOUR)["validFrom"]
+    assert awards.status_list(0, HOUR + 1, "")["validFrom"] > awards.status_list(0, HOUR, "")["validFrom"]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import gzip
 import json
+from typing import Any
 
 import pytest
 
@@ -12,16 +13,16 @@ from ledger.records import credential
 from node.records.family.awards import Awards
 from node.turns import finish
 from tests.support.agencies import mark
-from tests.support.memory_ledger import HOUR
-from tests.support.school import ANNA, BORIS, Parent, School, opened
+from tests.support.memory_ledger import HOUR, record
+from tests.support.school import ANNA, BORIS, CERTIFICATE, Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS
 
 pytestmark = pytest.mark.slow
 
 
-def place_of(parent: Parent, record: bytes) -> str:
+def place_of(parent: Parent, name: bytes) -> str:
     """Return the place of an award in the public list."""
-    answer = parent.ask("award", record=record, lang="ru")
+    answer = parent.ask("award", record=name, lang="ru")
     assert isinstance(answer, dict), answer
     award = json.loads(answer["file"])
     assert award["name"].startswith("math: ") and "school-1" not in json.dumps(award["credentialSubject"])
@@ -61,6 +62,69 @@ def test_an_award_is_revoked_even_if_the_node_is_off_at_its_hour(school: School,
     school.enter(mark("anna", number=5, supersedes=ANNA[2].hash, value="4"), number=5)
     finish(awards.revoke_outdated(evening + 12))
     assert database.rows("SELECT place, record FROM award") == [(int(place), None)]
+
+
+def valid_bits(school: School, **headers: str) -> int:
+    """Return how many bits of the first status list say "valid". An award has two."""
+    response = school.get("/award/status/1", **headers)
+    assert response.headers["Cache-Control"] == "no-store"
+    packed = json.loads(response.body)["credentialSubject"]["encodedList"]
+    return (
+        credential.LIST_SIZE
+        - int.from_bytes(gzip.decompress(base64.urlsafe_b64decode(packed[1:] + "=="))).bit_count()
+    )
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"reason_code": "decision_changed"}, CERTIFICATE | {"result": "Silver"}],
+    ids=["withdrawn", "corrected"],
+)
+def test_an_award_is_revoked_with_its_ending(school: School, parent: Parent, change: dict[str, Any]) -> None:
+    """No hourly work runs, and the lists of the present and a former address are in the cache."""
+    school.move_to("https://old.example")
+    school.move_to("https://new.example")
+    paper = record("certificate", number=80, **CERTIFICATE, date="2026-09-02")
+    school.enter(paper, number=4)
+    for name in (paper.hash, ANNA[2].hash):
+        assert "file" in parent.ask("award", record=name, lang="en")
+    assert (valid_bits(school), valid_bits(school, Host="old.example")) == (4, 4)
+    fields = change if "reason_code" in change else change | {"date": "2026-09-02"}
+    school.enter(record("certificate", number=81, supersedes=paper.hash, **fields), number=5)
+    assert (valid_bits(school), valid_bits(school, Host="old.example")) == (2, 2)
+    school.restart()
+    assert valid_bits(school) == 2
+
+
+def test_the_list_does_not_show_when_a_record_without_an_ending_was_corrected(
+    school: School, parent: Parent
+) -> None:
+    place_of(parent, ANNA[2].hash)
+    school.enter(mark("anna", number=5, supersedes=ANNA[2].hash, value="4"), number=5)
+    school.restart()
+    assert valid_bits(school) == 2
+
+
+@pytest.mark.parametrize(
+    ("host", "named"),
+    [
+        ("old.example", "old.example"),
+        ("OLD.example:443", "old.example"),
+        ("new.example", "new.example"),
+        ("old.example:8443", "new.example"),
+        ("evil.example", "new.example"),
+        ("", "new.example"),
+    ],
+)
+def test_only_the_agencys_own_addresses_name_the_issuer(school: School, host: str, named: str) -> None:
+    """A stranger's ``Host`` gets into no signed list."""
+    school.move_to("https://old.example")
+    school.move_to("https://new.example")
+    keys = json.loads(school.get("/.well-known/did.json", Host=host).body)
+    listed = json.loads(school.get("/award/status/1", Host=host).body)
+    assert keys["id"] == listed["issuer"] == f"did:web:{named}"
+    assert listed["id"] == f"https://{named}/award/status/1"
+    assert listed["proof"][0]["verificationMethod"] in keys["assertionMethod"]
 
 
 def test_a_status_list_reads_the_same_from_both_ends_of_a_byte() -> None:
