@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
+from unittest import mock
 
 import pytest
 
+from ledger.caches import clear_caches
 from ledger.errors import Malformed
 from ledger.proofs.saved_file import parse_saved
+from ledger.tlog import merkle
+from tests.support.agencies import mark
 from tests.support.saved_files import proven_in, save
 from tests.support.school import ANNA, SHARED, Parent, School, opened, two_parents
 from tests.support.staff_requests import HOUR_MS, NOW_MS
@@ -15,6 +20,21 @@ from tests.support.staff_requests import HOUR_MS, NOW_MS
 
 def test_a_family_saves_each_record_with_its_proof(school: School, parent: Parent) -> None:
     assert proven_in(school, save(parent)) > {record.hash for record in ANNA}
+
+
+@pytest.mark.slow
+def test_a_saved_file_hashes_the_tree_of_an_entry_once(school: School, parent: Parent) -> None:
+    """The tree of 64 records costs 63 hashes. Hashed again for each record, it cost about 3,800."""
+
+    def tree_hashes() -> int:
+        clear_caches()
+        with mock.patch.object(merkle, "sha256", wraps=hashlib.sha256) as hashing:
+            save(parent)
+        return hashing.call_count
+
+    before = tree_hashes()
+    school.enter(*(mark("anna", f"subject{number}", number=100 + number) for number in range(64)), number=4)
+    assert 63 <= tree_hashes() - before < 64 * 10
 
 
 def test_the_page_of_0_5_0_finds_an_empty_inventory(parent: Parent) -> None:
