@@ -30,6 +30,11 @@ groups:
         expr: pledger_log_entries_elsewhere offset 1h - pledger_log_entries > 0
         annotations:
           summary: "{{ $value }} entries of {{ $labels.log }} are elsewhere and not here"
+      - alert: ReplicaUnhealthy
+        expr: pledger_replica_healthy == 0
+        for: 1h
+        annotations:
+          summary: "{{ $labels.agency }} has no current replica of {{ $labels.instance }}"
       - alert: ReaderPassesOn
         expr: pledger_reader_ready == 0
         for: 10m

@@ -13,7 +13,7 @@ from itertools import pairwise
 
 from ledger.errors import LedgerError
 from ledger.governance.authorization import PlacedCard
-from ledger.governance.quorum import format_card_entries, parse_card_entries
+from ledger.governance.quorum import parse_card_entries
 from ledger.origin import Place, parse_origin
 from node.directory.rosters import Rosters
 from node.gossip.log_pulls import LogPulls
@@ -119,7 +119,7 @@ class AddressExchange:
             self._offers.pop((agency, move), None)
             return
         self._offers[agency, move] = self._offers.get((agency, move), 0) + 1
-        raw = await self._env.run_in_db_thread(self._card_entry, newest)
+        raw = await self._env.run_in_db_thread(self._stores.histories.card_entry, self._own.origin, newest)
         await self._client.drive(agency, lambda: post_card(raw))
 
     async def _fetch_end(self, agency: str) -> Place:
@@ -137,11 +137,6 @@ class AddressExchange:
             return True
         is_within = row.era == state.origin.era and row.size <= state.size
         return is_within and row.root == self._stores.root_at(state.origin, row.size)
-
-    def _card_entry(self, placed: PlacedCard) -> bytes:
-        leaf = self._stores.histories.leaf(self._own.origin, placed.place)
-        assert leaf is not None, "the card is in the own log"
-        return format_card_entries([leaf.entry])
 
 
 def _last_move(cards: Sequence[PlacedCard]) -> Place | None:

@@ -1,4 +1,4 @@
-"""Reads and writes the small files that note the last backup, the scrubbing, the last alarm and a vote.
+"""Reads and writes the small files that note the last backup, the scrubbing, the last alarm and the like.
 
 A note is a line of JSON, and a line with the SHA-256 of the first line. No note has secrets of the node or
 personal data, and the node runs without any of them.
@@ -25,6 +25,10 @@ SCRUB_FILE = "scrub.note"
 """A `ScrubNote` in ``data``."""
 NOTIFIED_FILE = "notified.note"
 """A `NotifiedNote` beside ``node.toml``, so that it is found even if the settings are damaged."""
+REHEARSAL_FILE = "rehearsal.note"
+"""A `RehearsalNote` in ``data``."""
+ROOT_KEY_FILE = "root-key.note"
+"""A `RootKeyNote` beside the segments that the node holds for another agency."""
 NOTE_BYTES_MAX = 1024 * 1024
 
 
@@ -80,7 +84,22 @@ class VoteNote:
     """The hash of the draft, in hex, once the operator has seen what it cuts off."""
 
 
-Note = TypeVar("Note", BackupNote, FailureNote, ScrubNote, NotifiedNote, VoteNote)
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RehearsalNote:
+    """When ``node restore --check`` last restored the node's replica, in seconds since 1970."""
+
+    checked_s: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RootKeyNote:
+    """The last request for an agency's replica with its root key: the log's era, and seconds since 1970."""
+
+    era: int
+    asked_s: int
+
+
+Note = TypeVar("Note", BackupNote, FailureNote, ScrubNote, NotifiedNote, VoteNote, RehearsalNote, RootKeyNote)
 
 
 def write_note(path: Path, note: Note) -> None:

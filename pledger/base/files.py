@@ -227,6 +227,14 @@ def read_backwards(path: Path, block_bytes: int) -> Generator[bytes, None, None]
             yield block
 
 
+def write_unsynced(path: Path, data: bytes) -> None:
+    """Replace the content of a file whose loss does no harm. After a crash it may have any content."""
+    with open_to_append(path) as file, disk_errors(path):
+        file.truncate(0)
+        file.write(data)
+        file.flush()
+
+
 def open_to_append(path: Path) -> BinaryIO:
     """Open a file for appending, to lock it or to add lines; create the file if it does not exist."""
     with disk_errors(path):

@@ -46,10 +46,12 @@ ELSEWHERE = {
 }
 """Commands that run until they are stopped, or need a server. Their examples are only parsed here."""
 AFTER_TROUBLE = {
-    "repair show district": "no fork of",
-    "roster leave": "is the only agency",
+    "repair show district": ("no fork of", 2),
+    "roster leave": ("is the only agency", 2),
+    "node restore --from": ("no agency has a replica", 3),
+    "node restore --check": ("no agency has a replica", 3),
 }
-"""Commands for a trouble that this ledger does not have, and how they say so."""
+"""Commands for a trouble or a partner that this ledger does not have: what they say, and the exit code."""
 
 
 def examples_of(path: str) -> list[str]:
@@ -114,8 +116,9 @@ class Reader:
         elif words[:3] == ["append", "-", "<"]:
             award = {"pupil": "p1", "kind": "contest_award", "fields": {"title": "Go", "date": "2026-09-21"}}
             self.user.run(*words[:2], answers=[json.dumps(award)])
-        elif trouble := [text for path, text in AFTER_TROUBLE.items() if example.startswith(path)]:
-            assert trouble[0] in self.user.say(*words, code=2)
+        elif troubles := [found for path, found in AFTER_TROUBLE.items() if example.startswith(path)]:
+            text, code = troubles[0]
+            assert text in self.user.say(*words, code=code)
         else:
             answers = [f"{PASSPHRASE} for {example}"] * 2 if "passphrase" in words else ["1", "y"] * 3
             if words[0] == "enrol" and "--since" not in words:

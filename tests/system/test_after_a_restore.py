@@ -510,7 +510,7 @@ def test_without_its_keys_the_node_lets_no_barred_parent_open_the_slip_again(dis
     district.bar_father()
     district.node.stop()
     root = shutil.move(agency.directory / "keys" / "root.key", agency.directory.parent)
-    ask("node", "restore", "--dir", agency.directory, "--root-key", root, "--yes")
+    ask("node", "restore", "--dir", agency.directory, "--root-key", root, "--new-keys", "--yes")
     district.serve()
     staff = ("--role", "clerk", "--school", "school-1", "--kinds", "all", "--until", "2099-01-01")
     ask(

@@ -5,10 +5,12 @@ The command loads this module only where it finds an agency's folder, so that st
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 from cli.commands.agency.agency_prompts import known_node_passphrase
-from cli.commands.agency.doctor_text import finding_lines, finding_value
+from cli.commands.agency.doctor_text import finding_lines, finding_value, replication_lines
 from cli.commands.agency.roster_text import ballot_lines, voters_text
 from cli.commands.start.status_section import (
     NodeStatus,
@@ -62,7 +64,13 @@ def agency_status(
             lines=[say("The node does not answer at {url}.", examined.url)],
         )
         return joined_sections(silent, votes, doctor), None
-    return joined_sections(node_section(examined.url, status), votes, doctor), status
+    replicas = _replication_section(examined.status or {})
+    return joined_sections(node_section(examined.url, status), replicas, votes, doctor), status
+
+
+def _replication_section(status: Mapping[str, Any]) -> Section:
+    """Say where the records are replicated, and how far each partner is behind."""
+    return Section(value={"replication": status.get("replication")}, lines=replication_lines(status))
 
 
 def _votes_section(config: Config, here: str, status: NodeStatus | None) -> Section:

@@ -117,6 +117,12 @@ class ErasureJournal:
         start = max(0, offset - _BEFORE_BYTES)
         return JournalPosition(offset, self._read(start, offset - start))
 
+    def read_after(self, mark: JournalPosition | None, bytes_max: int) -> tuple[bytes, JournalPosition]:
+        """Return the next bytes after ``mark``, and their end. If the journal was replaced, begin anew."""
+        start = mark.position if mark is not None and self.position_at(mark.position) == mark else 0
+        data = self._read(start, bytes_max)
+        return data, self.position_at(start + len(data))
+
     def since(self, mark: JournalPosition | None) -> ErasureList:
         """Return the erased records and keys that the journal lists after the position ``mark``.
 

@@ -80,7 +80,7 @@ def test_the_secrets_stay_roots_and_all_that_is_written_is_the_owners(
     ask(*restore_words(server, server / "lib/restored"), *root_key)
     ask("repair", *here, "--reason", "key_stolen", "-o", server / "stick/era.draft")
     ask("repair", *here, *root_key, "--reason", "key_stolen", "--yes")
-    ask("node", "restore", *here, *root_key, "--yes")
+    ask("node", "restore", *here, *root_key, "--new-keys", "--yes")
     assert files_of_root(server) == ["district.passphrase"]
     assert os.getresuid() == (0, 0, 0) and "HOME" in os.environ
     os.chown(agency.directory / "era.entry", 0, 0)

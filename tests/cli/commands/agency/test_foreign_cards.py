@@ -86,7 +86,13 @@ class Theft:
         self.restore = back_up(self.owner, base / "night")
         stop(nodes, self.owner)  # or the others would ask only the address in their settings
         self.root = ("--root-key", base / "night.root")
-        self.source = ("--from", self.agencies["sport"].url, "--ledger", self.owner.world.ledger_id.hex())
+        self.source = (
+            "--from",
+            self.agencies["sport"].url,
+            "--ledger",
+            self.owner.world.ledger_id.hex(),
+            "--new-keys",
+        )
         self.thief = replace(self.owner, directory=base / "thief", port=free_ports(1)[0])
         his = ("--dir", self.thief.directory, "--url", self.thief.url, *self.root)
         say("node", "restore", *his, *self.source, "--ignore-other-copy", "--yes")
@@ -155,7 +161,7 @@ def test_a_node_that_was_down_during_the_vote_comes_back(theft: Theft, nodes: No
 def test_a_refused_restore_changes_no_file(theft: Theft, nodes: Nodes) -> None:
     """The thief's node shows only once the log is downloaded. Later, the other agencies are silent."""
     before = contents(theft.owner.directory)
-    new_keys = ("node", "restore", *theft.root, "--yes", "--dir")
+    new_keys = ("node", "restore", "--new-keys", *theft.root, "--yes", "--dir")
     assert "another copy" in say(*theft.restore, code=2)
     for node in list(nodes):
         node.stop()
@@ -195,5 +201,7 @@ def test_a_refused_restore_keeps_the_old_keys(tmp_path: Path, nodes: Nodes) -> N
     (district.directory / "data" / "log.db").unlink()
     before = contents(district.directory)
     root = ("--root-key", district.directory / "keys" / "root.key")
-    assert "newest backup" in say("node", "restore", "--dir", district.directory, *root, "--yes", code=3)
+    assert "newest backup" in say(
+        "node", "restore", "--dir", district.directory, *root, "--new-keys", "--yes", code=3
+    )
     assert contents(district.directory) == before

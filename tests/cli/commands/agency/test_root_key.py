@@ -60,6 +60,7 @@ def test_no_command_gives_root_key_and_node_the_same_passphrase(district: Agency
             keys / "root.key",
             "--node-passphrase-file",
             of_root,
+            "--new-keys",
             "--yes",
         ),
     ):

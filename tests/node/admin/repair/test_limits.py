@@ -126,7 +126,7 @@ def test_no_command_changes_a_file_for_an_era_too_many(
         (*REPAIR, "--rotate", "node", "-o", "draft"),
         ("repair", *HERE, "--reason", "key_stolen", "--yes"),
         ("agency", "post", "signed", *HERE),
-        ("node", "restore", *HERE, *ROOT_KEY, "--yes"),
+        ("node", "restore", *HERE, *ROOT_KEY, "--new-keys", "--yes"),
         restore,
     ):
         assert "A new root key makes room" in refused(*words, code=4), words
