@@ -1,0 +1,127 @@
+"""A partner that fails or lies is named, and costs the node and the other partner nothing."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from ledger import codec
+from node.api.routes import nothing_at
+from node.partners.messages import FETCH_PATH, PUSH_PATH, Holdings
+from node.partners.partner import LATE_MS, PROBE_S
+from node.partners.segments import Header, parse_header
+from node.service.health import status_findings
+from node.service.metrics import METRICS_PATH
+from node.service.status import status_of
+from pledger.protocol.environment import HOUR_MS
+from pledger.protocol.messages import Request, Response
+from tests.support.remedies import ending
+from tests.support.replicating import Replicating
+from tests.support.virtual_network import Lie
+
+pytestmark = pytest.mark.slow
+
+
+def findings(three: Replicating) -> list[str]:
+    status = status_of(three.node, three.peer.now_ms() // HOUR_MS)
+    return [found.detail for found in status_findings(status) if found.state == "replication"]
+
+
+def changing_heads(change: Callable[[list[Header]], list[Header]]) -> Lie:
+    def lie(request: Request, honest: Response) -> Response:
+        if request.path != PUSH_PATH or not honest.is_success:
+            return honest
+        holdings = codec.load(Holdings, honest.body, "")
+        heads = change(list(map(parse_header, holdings.heads)))
+        return replace(honest, body=codec.dump(replace(holdings, heads=[head.raw for head in heads])))
+
+    return lie
+
+
+def changing_pages(change: Callable[[list[bytes]], list[bytes]]) -> Lie:
+    def lie(request: Request, honest: Response) -> Response:
+        if request.path != FETCH_PATH:
+            return honest
+        return replace(honest, body=codec.dump(change(codec.load(list[bytes], honest.body, ""))))
+
+    return lie
+
+
+LIES = {
+    "stores nothing": changing_heads(lambda heads: []),
+    "claims more": changing_heads(lambda heads: [replace(head, number=head.number + 9) for head in heads]),
+    "returns nothing": changing_pages(lambda page: []),
+    "cuts": changing_pages(lambda page: [segment[:-1] for segment in page]),
+    "reorders": changing_pages(lambda page: [*page[1:], b""]),
+}
+
+
+@pytest.mark.parametrize("lie", LIES)
+def test_a_partner_that_lies_is_named_and_forces_no_snapshot(three: Replicating, lie: str) -> None:
+    first = three.newest.generation
+    three.net.lies["sport"] = LIES[lie]
+    three.restart()
+    three.net.wait(30)
+    assert findings(three) == ["sport: it keeps losing, damaging or changing the data that this node sends"]
+    three.peer.asked.clear()
+    three.check_replicas("centre")
+    three.net.wait(60)
+    assert three.folder("centre").generations() == [first]
+    assert three.peer.asked.count(("sport", PUSH_PATH)) == 0
+
+
+@pytest.mark.parametrize("harm", ["folder", "first", "last"])
+def test_a_partner_that_has_lost_or_damaged_segments_gets_them_again(three: Replicating, harm: str) -> None:
+    first = three.newest.generation
+    folder = three.folder("sport")
+    if harm == "folder":
+        shutil.rmtree(folder.path)
+    else:
+        path = folder.path_of(first, 1 if harm == "first" else three.newest.number)
+        path.write_bytes(path.read_bytes()[:-1] + b"??")
+    for _ in range(3):  # each probe covers a random run of segments
+        three.peer.slept_s += PROBE_S
+        three.peer.clock_off_s -= PROBE_S
+        three.append()
+        three.net.wait(3)
+    three.check_replicas()
+    report = three.report("sport")
+    assert report.is_healthy and report.resent_hour and not three.report("centre").resent_hour
+    assert folder.generations() == [first]
+
+
+def test_a_silent_partner_shows_as_behind_and_is_a_problem_after_ten_minutes(three: Replicating) -> None:
+    assert (three.report("sport").behind_s, three.report("sport").has_replica) == (0, True)
+    three.net.stop("sport")
+    three.append()
+    three.net.wait(61)
+    assert 59 <= three.report("sport").behind_s <= 61 and findings(three) == []
+    assert three.report("centre").behind_s == 0
+    three.net.wait(LATE_MS / 1000)
+    assert [detail.partition(":")[0] for detail in findings(three)] == ["sport"]
+    metrics = three.net.run(three.peer.service.answer_metrics(Request(method="GET", path=METRICS_PATH))).body
+    assert b'pledger_replica_healthy{agency="sport"} 0.0' in metrics
+    assert b'pledger_replica_healthy{agency="centre"} 1.0' in metrics
+    three.start("sport")
+    three.net.wait_for(lambda: findings(three) == [], 15)
+    three.check_replicas()
+
+
+def test_a_partner_with_an_earlier_release_is_named(three: Replicating) -> None:
+    three.net.lies["sport"] = lambda request, honest: (
+        nothing_at(request.path) if request.path.startswith("/v1/replica/") else honest
+    )
+    three.check_replicas("centre")
+    assert findings(three) == ["sport: it runs an earlier release of pledger, which stores no replicas"]
+
+
+def test_a_partner_that_has_replication_off_is_named_until_it_switches_it_on(three: Replicating) -> None:
+    three.set_replication("sport", is_on=False)
+    three.append()
+    with ending("replication", three.agency, three.net) as remedy:
+        assert "sport: it has not set replication = true" in remedy.text
+        three.set_replication("sport", is_on=True)
+    three.check_replicas()
