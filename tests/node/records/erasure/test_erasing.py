@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import StoreError
+from node.partners.held_segments import LAST_REPLICA_DAYS
 from node.records.store.erasures import ErasureJournal
 from node.records.store.losses import Losses
 from node.records.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
@@ -132,6 +133,7 @@ def test_a_copy_of_a_month_ago_opens_nothing_erased_with_todays_keys(erased: Sch
 def test_the_page_names_the_day_on_which_no_copy_opens() -> None:
     page = resources.files("node.web").joinpath("wishes.js").read_text(encoding="utf-8")
     assert f'"Gone from all backups by"), isAlone && dayText(daysAfter(last, {GONE_AFTER_DAYS}))' in page
+    assert f"within {GONE_AFTER_DAYS} days, or within {LAST_REPLICA_DAYS} days" in page
 
 
 def test_an_old_wrapping_key_is_refused_and_destroys_nothing(erased: School, tmp_path: Path) -> None:
