@@ -40,6 +40,7 @@ class Newcomer:
             "Vote for version {version} of the roster?": "y",
             "Open a new era of {agency}'s log? This cannot be undone.": "y",
             "Join the ledger with this roster?": "y",
+            "Restore the node in {directory}": "y",
         }
         self.answers: dict[str, Callable[[str], str]] = {
             self.words(question): lambda _, answer=answer: answer for question, answer in plain.items()
@@ -59,7 +60,7 @@ class Newcomer:
         """Return the own passphrase, the outsider's, or a root key's from the sheet beside that key."""
         self._passphrase = OUTSIDERS if "recovery.key" in question else PASSPHRASE
         if key := re.search(r"\S*root\.key", question):
-            sheet = (self._home / key[0]).parents[1] / "passphrases.txt"
+            sheet = self._home / re.sub(r"(keys/)?root\.key", "passphrases.txt", key[0])
             self._passphrase = re.findall(r"(?m)^ +(.*)", sheet.read_text("utf-8"))[0]
         return self._passphrase
 

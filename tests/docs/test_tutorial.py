@@ -37,7 +37,7 @@ def open_first_slip(workspace: Path, buttons: list[str]) -> HeldSlip:
 
 
 @pytest.mark.slow
-def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_verdict(tmp_path: Path) -> None:
+def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_restored_node(tmp_path: Path) -> None:
     person, marks, screens = Newcomer(tmp_path / "home", "en"), [], []
     answers = person.answers | {question: lambda _, text=text: text for question, text in ANSWERS.items()}
     with usual_ports(), terminal(tmp_path, "en", answers, person.secrets) as shell:
@@ -55,3 +55,4 @@ def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_verdict(tmp_pa
                 marks = [item for item in slip.ask("see")["records"] if item["kind"] == "subject_result"]
     assert len(marks) == 2
     assert re.search("moved: [1-9]", " ".join(screens))
+    assert re.search(r"lyceum as it was on .* UTC, with [1-9]\d* records", " ".join(screens[-1].split()))
