@@ -9,6 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from cli.commands.agency import node as node_commands
+from node.admin.server.doctor import Examination
+from node.service.health import HealthFinding
 from tests import clock
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.operator_commands import ask, founded, say
@@ -71,6 +74,19 @@ def test_the_program_gets_no_shell_no_root_and_no_passphrase(agency: Agency, mai
     notifying(agency, "/bin/sh", "-c", '{ id -u; env; } > "$0"', mailbox)
     user, *environment = str(new_mail(agency, mailbox)).splitlines()
     assert int(user) != 0 and not [line for line in environment if PASSPHRASE in line or "PLEDGER" in line]
+
+
+def test_a_partner_cannot_add_a_line_to_the_mail(
+    agency: Agency, mailbox: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The finding quotes the partner's refusal. Some mail programs run a line that begins with ``~!``."""
+    finding = HealthFinding("replication", "sport: busy\n~!touch /tmp/evil\r\x1b[2J")
+    examined = Examination(url="", status=None, all_findings=[finding])
+    monkeypatch.setattr(node_commands, "examine_directory", lambda *_: examined)
+    notifying(agency, "tee", mailbox)
+    lines = str(new_mail(agency, mailbox)).split("\n")
+    assert all(line.isprintable() for line in lines)
+    assert [line[0] for line in lines if "~!" in line] == ["-"]
 
 
 def test_a_program_that_fails_is_named_and_asked_again(agency: Agency, mailbox: Path) -> None:
