@@ -46,6 +46,7 @@ ATTACKS = {
     "a key too long": {"log_changes": [Change("mark", [], [(1, 2)])]},
     "another agency's log": rows("branch", 1, "test/sport/1", "", None, 0),
     "a hole in the journal": {"journal_offset": 2**40},
+    "a name too long": {"files": {"rivals/1.json": b"x", f"rivals/{'9' * 300}.json": b"x"}},
     **{
         name: {"files": {name: b"x"}}
         for name in (
