@@ -16,7 +16,7 @@ from node.admin.server.replica_warnings import replica_reminders
 from node.partners import held_segments, messages
 from node.partners.held_segments import FREE_BYTES_MIN, GENERATIONS_MAX
 from node.partners.holder import EXPIRY_TICK_S, RESTORING_S, SILENT_S
-from node.partners.segments import NO_HASH, Header
+from node.partners.segments import NO_HASH, Header, body_of
 from node.service.status import status_of
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import Request, Response, parse_problem
@@ -59,6 +59,7 @@ UNWANTED: dict[str, Callable[[Header], bytes]] = {
     "has another history": lambda head: following(head, previous=NO_HASH),
     "has the number 0": lambda head: segment(head, number=0),
     "begins in the middle": lambda head: segment(head, generation=5),
+    "begins without the card": lambda head: segment(head, generation=head.generation - 1, number=1),
     "is of an unpublished era": lambda head: segment(head, generation=5, number=1, era=2),
     "would expire late": lambda head: segment(head, generation=head.generation + 2 * HOUR_MS, number=1),
     "would stay the newest": lambda head: following(head, time_ms=head.time_ms + 2 * HOUR_MS),
@@ -84,9 +85,9 @@ def test_a_segment_that_does_not_continue_a_generation_changes_nothing(three: Re
 
 def test_a_sender_cannot_begin_generations_without_end(three: Replicating) -> None:
     head = three.newest
-    firsts = (
-        segment(head, generation=head.generation - age, number=1) for age in range(1, GENERATIONS_MAX + 1)
-    )
+    card = body_of(three.folder("sport").read(head.generation, 1))
+    ages = range(1, GENERATIONS_MAX + 1)
+    firsts = (segment(head, card, generation=head.generation - age, number=1) for age in ages)
     *stored, refused = (post(three, messages.PUSH_PATH, first) for first in firsts)
     assert all(answer.is_success for answer in stored) and parse_problem(refused).code == messages.NO_ROOM
     three.append()
