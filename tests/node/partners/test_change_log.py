@@ -229,7 +229,7 @@ def test_an_erasure_is_replicated_and_leaves_no_search_tag_at_the_node(three: Re
     assert b"".join(parts) == (three.agency.directory / ERASURES_FILE).read_bytes()
 
 
-def test_a_damaged_file_does_not_replace_its_last_good_copy(three: Replicating) -> None:
+def test_a_damaged_key_file_does_not_displace_its_last_good_copy(three: Replicating) -> None:
     path = three.agency.directory / NODE_KEY_FILE
     sound = path.read_bytes()
     path.write_bytes(sound[:-20])
@@ -237,6 +237,10 @@ def test_a_damaged_file_does_not_replace_its_last_good_copy(three: Replicating) 
     three.settle()
     sent = [batch.files for batch in batches_at(three, "sport", key("district root"))]
     assert [files[NODE_KEY_FILE] for files in sent if NODE_KEY_FILE in files] == [sound]
+    generation = three.newest.generation
+    three.node.change_log.abandon(generation)
+    three.net.wait(5)
+    assert three.folder("sport").generations() == [generation] and not three.report("sport").is_healthy
 
 
 def test_an_agency_that_is_alone_captures_and_stores_nothing(tmp_path: Path) -> None:

@@ -8,13 +8,14 @@ from typing import Any
 
 import pytest
 
-from ledger.errors import LaterVersion, LedgerError
+from ledger.errors import LaterVersion, Malformed
 from ledger.origin import Origin
 from node.admin.repair.unpacking import unpack
 from node.partners.segments import Batch, open_batches, seal_batch
 from node.service.folder import ERASURES_FILE
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store.change_capture import Change
+from node.store.database import Damaged
 from node.store.sqlite import SqliteDatabase
 from tests.support.memory_ledger import key
 
@@ -43,6 +44,7 @@ ATTACKS = {
     "too few values": rows("mark", b"x"),
     "a list as a value": rows("mark", [1], "erased"),
     "a number too large": rows("mark", 2**64 - 1, "erased"),
+    "a broken constraint": rows("mark", b"x", None),
     "a key too long": {"log_changes": [Change("mark", [], [(1, 2)])]},
     "another agency's log": rows("branch", 1, "test/sport/1", "", None, 0),
     "a hole in the journal": {"journal_offset": 2**40},
@@ -59,7 +61,7 @@ ATTACKS = {
 
 @pytest.mark.parametrize("attack", ATTACKS, ids=repr)
 def test_a_batch_that_no_node_would_write_is_refused(tmp_path: Path, attack: str) -> None:
-    with pytest.raises(LedgerError):
+    with pytest.raises((Malformed, Damaged)):
         unpacked(tmp_path, ATTACKS[attack])
     written = {path.name for path in tmp_path.rglob("*") if path.is_file()}
     assert written <= {"log.db", "keys.db", "erased.txt"}
