@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from tests.forger.attempt import DISPUTED, FORGED, Attempt, Truth, Verdict
+from tests.forger.attempt import DISPUTED, FORGED, IN_DOUBT, Attempt, Truth, Verdict
 
 
 @dataclass(frozen=True)
@@ -54,6 +54,9 @@ def lies_in_text(text: str, answer: Answer, attempt: Attempt) -> Iterator[str]:
     elif FORGED in text and answer.exit_code == 0:
         yield "prints a false text"
     for proven in answer.value.get("proven", ()):
+        is_in_doubt = answer.exit_code == 0 and proven.get("fate", "live") != "live"
+        if is_in_doubt and answer.value["input_kind"] != "saved" and IN_DOUBT not in text:
+            yield "prints a doubt as good news"
         if proven["agency_title"] not in text:
             yield "does not print the issuer"
         if (proven.get("organisation") or {}).get("title", "") not in text:

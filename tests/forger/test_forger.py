@@ -20,6 +20,7 @@ SHORT_STORIES = (
     "a_family_rewrites_its_award",
     "a_family_edits_its_file",
     "a_pupil_shows_a_prize_without_its_correction",
+    "a_pupil_shows_what_has_no_ending",
     "a_thief_renews_an_expired_key",
     "a_node_invents_a_fork",
     "a_script_expects_an_award",

@@ -284,7 +284,7 @@ class Excerpt(ShownLog):
 
     def __init__(self, raw: bytes, question: bytes, versions: list[dict[str, Any]]) -> None:
         """The question must name the agency, and no card that the asker has already."""
-        _, agency, _, _, sizes, trusted, _ = unpack(question, 2**24)
+        _, agency, self.asked, _, sizes, trusted, _ = unpack(question, 2**24)
         ledger = versions[0]["ledger"]
         super().__init__(Files({}), versions[0]["hash"], f"{ledger}/{agency}", versions)
         version, branches, cards, evidence, unexplained = row(

@@ -46,6 +46,9 @@ def a_script_expects_an_award() -> Attempts:
     yield scene.attempt(won.award(), dossier, VERIFIED, more=["--expect", "award"])
     for file in (scene.world.roster.raw, format_proof(won.receipt), won.proof(), dossier):
         yield scene.attempt(file, dossier, Verdict("", 1), more=["--expect", "award"])
+    for file in (won.award(), won.proof()):  # ``prove`` writes either
+        yield scene.attempt(file, dossier, VERIFIED, more=["--expect", "proof"])
+    yield scene.attempt(format_proof(won.receipt), dossier, Verdict("", 1), more=["--expect", "proof"])
 
 
 def a_family_rewrites_its_award() -> Attempts:
