@@ -128,17 +128,15 @@ class District:
 
     def erase(self, award: Award) -> None:
         """Let the family ask for the erasure, and wait until it is due."""
-        self.reconnect()
+        if self.own.status()["condition"]["schools_waiting"]:  # since a loss, which pauses erasures
+            for clerk in self.clerks.values():
+                clerk.type("outbox", "send")
+            self.pass_days(1)
         [slip] = slips_of(self.clerks[award.school], award.pupil)
         slip.open().ask("erase", {"kinds": ["contest_award"], "period": ""})
         for days in (8, 1, 1, 1):  # a node that was off gives the family two more days
             self.pass_days(days)
         award.ending = "erased"
-
-    def reconnect(self) -> None:
-        """Let all schools resend what the node has lost."""
-        for clerk in self.clerks.values():
-            clerk.type("outbox", "send")
 
     # Time
 
@@ -169,9 +167,8 @@ class District:
         command = ("repair", *options, "--root-key", self._root_key, *self._here, "--yes")
         done = ask(*command, code=None)
         if "error" in done:
-            done = ask(
-                *command, *(f"--registrar={name}" for name in re.findall("[0-9a-f]{64}", done["text"]))
-            )
+            registrars = re.findall("[0-9a-f]{64}", done["text"])
+            done = ask(*command, *(f"--registrar={name}" for name in registrars))
         at_rest(self.nodes)
         return done
 
@@ -279,11 +276,7 @@ class District:
             made_on=date.today(),
             origin=self.own.status()["origin"],
         )
-        try:
-            self._program(school).prove(record.id, award.file)
-        except pledger.Unreachable:  # a node that has forgotten a clerk's school waits for that clerk
-            self.reconnect()
-            self._program(school).prove(record.id, award.file)
+        self.clerks[school].type("prove", record.id, "-o", award.file)
         self.awards.append(award)
         return award
 

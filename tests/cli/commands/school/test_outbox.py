@@ -275,8 +275,8 @@ def test_a_node_killed_in_the_middle_of_a_send_loses_and_doubles_nothing(
     assert (answer["recorded"], answer["waiting"]) == (2, 4)
     again = nodes.serve(clerk.agency)
     assert clerk.ask("outbox", "send")["recorded"] == 4
-    at_rest([again])  # with the opening, the grant, the class, three lists and a promise
-    assert (again.status()["size"], clerk.states()) == (7, ["accepted"] * 4)
+    at_rest([again])  # with the opening, the grant, the class and three lists
+    assert (again.status()["size"], clerk.states()) == (6, ["accepted"] * 4)
     assert clerk.ask("outbox", "send")["entries"] == []
 
 
