@@ -58,6 +58,8 @@ class Award:
     ending: str = ""
     may_be_moved: bool = False
     """Whether it was recorded on a branch that a repair has closed."""
+    has_rejected_key: bool = False
+    """Whether the node signed the file with a system key whose card lay on such a branch too."""
 
     @property
     def has_expired(self) -> bool:
