@@ -20,7 +20,8 @@ from click.testing import CliRunner
 
 import pledger
 from cli.main import pledger as program
-from node.service.agency_files import card_in_force
+from ledger.proofs.claim import parse_claim
+from node.service.agency_files import AgencyFiles, card_in_force
 from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
 from tests.support.clerks import clerk_of
 from tests.support.family_slips import slips_of
@@ -59,7 +60,7 @@ class Award:
     may_be_moved: bool = False
     """Whether it was recorded on a branch that a repair has closed."""
     has_rejected_key: bool = False
-    """Whether the node signed the file with a system key whose card lay on such a branch too."""
+    """Whether the node signed the file with a system key that only such a branch has named."""
 
     @property
     def has_expired(self) -> bool:
@@ -172,6 +173,11 @@ class District:
             registrars = re.findall("[0-9a-f]{64}", done["text"])
             done = ask(*command, *(f"--registrar={name}" for name in registrars))
         at_rest(self.nodes)
+        with AgencyFiles(self.own.config()) as files:
+            known_keys = list(files.state.authority.uses)
+        for award in self.awards:
+            if award.may_be_moved and (signed := parse_claim(award.file.read_bytes()).award):
+                award.has_rejected_key = not any(map(signed.names, known_keys))
         return done
 
     def back_up(self) -> None:
