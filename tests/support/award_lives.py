@@ -196,7 +196,7 @@ class District:
         self._stop_own()
         shutil.rmtree(self.own.directory)
         source = ("--from", self.others[0].url, "--ledger", self.own.world.ledger_id.hex())
-        ask("node", "restore", *source, "--root-key", self._root_key, *self._here, "--yes")
+        ask("node", "restore", "--new-keys", *source, "--root-key", self._root_key, *self._here, "--yes")
         (self.own.directory / "node.toml").write_text(self._settings)
         shutil.copy(self._root_key, self.own.directory / "keys" / "root.key")
         self._start_after_loss()
