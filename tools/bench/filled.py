@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import random
+import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -28,6 +29,8 @@ from tests.support.memory_ledger import DAY, HOUR, World, key
 
 STEP = 1 << 16
 """Leaves of one transaction: 25 MB."""
+SNAPSHOT_S_MAX = 1800
+"""Longest wait for a snapshot, enough for a million records on a busy machine."""
 _MARK = bytes(range(1, 33)), bytes(range(101, 165))
 """Placeholders for root and signature in the pattern of a leaf."""
 _NOISE_BYTES = 264
@@ -39,6 +42,23 @@ def reopened(folder: Path, names: Sequence[str] = ("district",)) -> dict[str, Ag
     world = World(names, opened=False)
     ports = {name: load_config(folder / name).port for name in names}
     return {name: Agency(world, name, folder / name, port) for name, port in ports.items()}
+
+
+def switch_off_replication(*agencies: Agency) -> None:
+    """Let nodes neither send nor hold replicas."""
+    for agency in agencies:
+        agency.change_config("replication = true", "replication = false")
+
+
+def wait_replicated(agency: Agency) -> None:
+    """Wait until all partners of a running node have its snapshot. Ask rarely, because that costs it time."""
+    end_s = time.monotonic() + SNAPSHOT_S_MAX
+    while True:
+        partners = agency.status()["replication"]["partners"]
+        if partners and all(partner["has_replica"] for partner in partners):
+            return
+        assert time.monotonic() < end_s, partners
+        time.sleep(1)
 
 
 def found(agency: Agency) -> Node:

@@ -140,6 +140,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     try:
         with watch.watching():
             at_rest([nodes.serve(agencies[name], is_vouched=True) for name in AGENCIES], deadline_s=300)
+            filled.wait_replicated(agencies["district"])
             asyncio.run(_flood(agencies["district"], agencies["sport"], FLOOD_S[size]))
     finally:
         nodes.end()

@@ -2,7 +2,8 @@
 
 The time begins when the workspace is open, and ends when all three agencies have certified the last entry.
 Most lines begin only when the file has been read. Nodes publish every 50 ms, so that little time is spent in
-waiting for them. The node has a quarter of a million records before the first import.
+waiting for them. The node has a quarter of a million records before the first import, and replicates them
+to both witnesses.
 """
 
 from __future__ import annotations
@@ -131,6 +132,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         for node in running:
             nodes.wait_ready(node)
         at_rest(nodes, 600)
+        filled.wait_replicated(running[0].agency)
         imported = cache(partial(_import, running[0], scratch, ROWS[size]))
 
         def speed(shape: ListShape, step: str) -> Callable[[], float]:
