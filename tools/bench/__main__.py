@@ -22,8 +22,8 @@ from tools.bench.libsodium import CORES
 from tools.bench.measuring import Result, Size, compile_packages, scratch_folder
 from tools.bench.scrubs import without_scrubs
 
-OWN_TABLES = ("region", "old_school", "country")
-"""The parts with what users wait for, and with the costs of a large ledger. Each has a table of its own."""
+OWN_TABLES = ("region", "old_school", "country", "partners")
+"""The parts with a table of their own: what users wait for, and what a large ledger and replicas cost."""
 PARTS = (
     *OWN_TABLES,
     "importing",

@@ -86,13 +86,14 @@ def _backup_s(folder: Path) -> float:
 def _growth(folder: Path, entry_records: int, count: int) -> float:
     """Append marks, and return the bytes by which the databases grow for each."""
     agency = filled.reopened(folder)["district"]
-    before = _database_bytes(agency)
+    before = database_bytes(agency)
     with closing(agency.node()) as node:
         _append(agency, node, _marks(count), entry_records)
-    return (_database_bytes(agency) - before) / count
+    return (database_bytes(agency) - before) / count
 
 
-def _database_bytes(agency: Agency) -> int:
+def database_bytes(agency: Agency) -> int:
+    """Return the size of a stopped node's databases."""
     return sum(path.stat().st_size for path in (agency.directory / "data").glob("*.db*"))
 
 
