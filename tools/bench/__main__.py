@@ -48,7 +48,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tools.bench")
     parser.add_argument("--only", choices=(*PARTS, GOSSIP), help="run a single part")
     parser.add_argument("--quick", action="store_true", help="small sizes: only shows that the parts run")
-    parser.add_argument("--scratch", type=Path, help="a folder on a real disk, with 8 GB free")
+    parser.add_argument("--scratch", type=Path, help="a folder on a real disk, with 11 GB free")
     options = parser.parse_args()
     size: Size = "quick" if options.quick else "full"
     parts = [options.only] if options.only else PARTS
