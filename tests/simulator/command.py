@@ -36,6 +36,8 @@ TALLY = {
     "new cards": "card",
     "agencies that joined": "joined",
     "agencies dropped": "left",
+    "old key databases": "old keys",
+    "replicas compared": "replica compared",
 }
 """The words of the last line, each with the event that it counts."""
 

@@ -1,23 +1,28 @@
 """Simulates a node's disk: real files, with a possible crash before and after each durable write.
 
-`installed` wraps `Database.transaction` and the function that replaces small files during a run. A crash
-keeps the files as they are at that step (`Disk.freeze`). The restart undoes all later changes by the dying
-code (`Disk.thaw`).
+`installed` wraps `Database.transaction` and the functions that write small files and segments during a run. A
+crash keeps the files as they are at that step (`Disk.freeze`). The restart undoes all later changes by the
+dying code (`Disk.thaw`).
 """
 
 from __future__ import annotations
 
 import contextlib
+from collections import deque
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from random import Random
 from typing import Any
+from unittest.mock import patch
 
 import pledger.base.files
+from node.partners import change_log, held_segments
 from node.store.sqlite import SqliteDatabase
 
 _GARBAGE_BYTES_MAX = 9_000
 """Two pages of a WAL: a partly written frame, and older bytes of the disk."""
+_UNSYNCED_MAX = 3
+"""How many of its newest segments a node can lose in a crash, because it does not sync them."""
 
 
 class Crash(BaseException):
@@ -35,10 +40,16 @@ class Disk:
         self._is_torn = is_torn
         self._kept: dict[str, bytes] | None = None
         self._opened: list[SqliteDatabase] = []
+        self._unsynced = deque[str](maxlen=_UNSYNCED_MAX)
 
     def opened(self, database: SqliteDatabase) -> None:
         """Register a database, which must be closed before the files are restored."""
         self._opened.append(database)
+
+    def wrote_unsynced(self, path: Path) -> None:
+        """Take the step after a file was written that a crash may cut short."""
+        self._unsynced.append(path.relative_to(self.data).as_posix())
+        self.step("wrote")
 
     def copy(self) -> dict[str, bytes]:
         """Return the current files, without the WAL's index, which SQLite rebuilds."""
@@ -59,6 +70,7 @@ class Disk:
         if self._kept is not None:
             self.put(self._kept)
         self._kept = None
+        self._unsynced.clear()
 
     def put(self, files: dict[str, bytes]) -> None:
         """Replace all files with ``files``."""
@@ -93,6 +105,9 @@ class Disk:
             for name in files:
                 if name.endswith("-wal") and files[name] and self._random.random() < 0.5:
                     files[name] += self._tail(files[name])
+            for name in self._unsynced:
+                if files.get(name) and self._random.random() < 0.5:
+                    files[name] = files[name][: self._random.randrange(len(files[name]))]
         return files
 
     def _tail(self, wal: bytes) -> bytes:
@@ -148,11 +163,22 @@ def installed(disks: Callable[[], list[Disk]]) -> Iterator[None]:
         replace(path, data, mode)
         return disk.step("replaced")
 
+    def writing(path: Path, data: bytes) -> None:
+        disk = disk_of(path)
+        assert disk is not None, "only a running node writes segments"
+        disk.step("write")
+        pledger.base.files.write_unsynced(path, data)
+        disk.wrote_unsynced(path)
+
     SqliteDatabase.__init__ = opening  # type: ignore[method-assign]
     SqliteDatabase.transaction = stepped  # type: ignore[method-assign]
     pledger.base.files._write = replacing
     try:
-        yield
+        with (
+            patch.object(change_log, "write_unsynced", writing),
+            patch.object(held_segments, "FREE_BYTES_MIN", 0),  # a container's /dev/shm has only 64 MB
+        ):
+            yield
     finally:
         SqliteDatabase.__init__ = open_database  # type: ignore[method-assign]
         SqliteDatabase.transaction = transaction  # type: ignore[method-assign]

@@ -13,6 +13,7 @@ from dataclasses import replace
 from random import Random
 from typing import Protocol
 
+from node.partners.messages import FETCH_PATH, PUSH_PATH
 from pledger.protocol.messages import ANSWER_BYTES_MAX, Request, Response, Unreachable
 from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
@@ -82,7 +83,7 @@ class SimulatedNetwork:
         if lie is not None:
             response = lie(request, response)
         await self._pass(receiver, sender, request)
-        said = _crc(response.body) if response.status < 400 else "-"  # a refusal may name a path of this run
+        said = _summary(request, response)
         self._trace.note("answer", sender, receiver, request.method, request.path, response.status, said)
         if len(response.body) > ANSWER_BYTES_MAX:
             raise Unreachable(f"no answer from {url}: answer exceeds {ANSWER_BYTES_MAX} bytes")
@@ -122,5 +123,10 @@ class SimulatedNetwork:
         asyncio.get_running_loop().call_later(delay_s, again)
 
 
-def _crc(data: bytes) -> str:
-    return f"{len(data)}/{zlib.crc32(data):08x}"
+def _summary(request: Request, response: Response) -> str:
+    """Return as much of an answer's body as is the same in each run of a seed."""
+    if response.status >= 400:  # a refusal may name a path of this run
+        return "-"
+    if request.path in (PUSH_PATH, FETCH_PATH):  # HPKE draws its own randomness for each segment
+        return str(len(response.body))
+    return f"{len(response.body)}/{zlib.crc32(response.body):08x}"

@@ -1,0 +1,112 @@
+"""Ends a run by comparing each replica with its agency's databases.
+
+A change that is no entry, decision or erasure waits for the next heartbeat. So all clocks skip five minutes
+first, which costs less than five virtual minutes of gossip.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+
+from ledger.errors import LedgerError
+from node.service.folder import ERASURES_FILE
+from node.service.node import Node
+from tests.simulator.host import Host
+from tests.simulator.ledger import Broken, Participants
+from tests.simulator.trace import Trace
+from tests.support.memory_ledger import key
+from tests.support.partner_copies import NoReplica, differences, newest_head, stored_rows, unpack_replica
+
+HEARTBEAT_MS = 300_000
+"""The promise: a replica lacks no change that is older than five minutes."""
+PARTNERS = 2
+KEYS_FILES = ("keys.db", "keys.db-wal")
+
+
+class ReplicaWatch:
+    """Knows who must hold a replica of whom, without asking the nodes."""
+
+    def __init__(self, ledger: Participants, trace: Trace) -> None:
+        self._ledger = ledger
+        self._trace = trace
+        self._since_ms = 0
+        self._old_keys = dict[str, dict[str, bytes]]()
+        """The files of an early key database, by machine."""
+
+    async def copy_keys(self, host: Host) -> None:
+        """Keep the files of a machine's key database, as soon as its log has begun."""
+        while host.node is None or host.node.own.sequencer.state.size < 1:
+            await asyncio.sleep(0.1)
+        self._old_keys[host.name] = {
+            name: data for name, data in host.disk.copy().items() if name in KEYS_FILES
+        }
+
+    def put_back_keys(self) -> None:
+        """Restart a machine with its early key database. A node that has had a repair would not start."""
+        for name, old in self._old_keys.items():
+            host = self._ledger.hosts[name]
+            if host.is_up and host.config.agency not in self._ledger.eras:
+                host.crash("to put back the key database")
+                files = {name: data for name, data in host.disk.copy().items() if name not in KEYS_FILES}
+                host.disk.freeze(files | old)
+                self._trace.note("old keys", name)
+                host.start()
+
+    def skip_to_heartbeat(self) -> None:
+        """Put all clocks forward by the time after which every change must be on its way."""
+        for host in self._ledger.hosts.values():
+            host.clock.offset_ms += HEARTBEAT_MS
+            self._since_ms = host.clock.now_ms()
+
+    def unsent(self) -> list[str]:
+        """Return what is still to happen before each partner has a batch from after the heartbeat."""
+        found = []
+        for owner, holder in self._pairs():
+            newest = owner.node.change_log.newest if owner.node is not None else None
+            if newest is None or newest.restorable != newest.number or newest.time_ms < self._since_ms:
+                found.append(f"{owner.name} writes no batch")
+            elif newest_head(holder.config.data, owner.config.agency) != newest:
+                found.append(f"the newest replica of {owner.name} at {holder.name} is not its last batch")
+        return found
+
+    def has_later_changes(self) -> bool:
+        """Return whether a node has noted a change since its last batch, as when an hour has just begun."""
+        stores = (owner.node.stores for owner, _ in self._pairs() if owner.node is not None)
+        databases = (database for store in stores for database in (store.database, store.keys_database))
+        return any(database.row("SELECT 1 FROM changed_row") for database in databases)
+
+    def check(self) -> None:
+        """Raise `Broken` unless a restore from each partner would give the agency's rows and journal."""
+        for owner, holder in self._pairs():
+            assert owner.node is not None, "it has just written a batch"
+            if found := self._differences(owner.node, holder):
+                raise Broken(f"the replica of {owner.name} at {holder.name} differs: {'; '.join(found[:4])}")
+            self._trace.note("replica compared", owner.name, holder.name)
+
+    def _differences(self, node: Node, holder: Host) -> list[str]:
+        origin = node.own.origin
+        root = key(self._ledger.world.root_names[origin.agency])
+        try:
+            replica = unpack_replica(holder.config.data, origin, root)
+        except (NoReplica, LedgerError) as error:
+            return [str(error)]
+        found = differences(stored_rows(node.stores.database, node.stores.keys_database, origin), replica.rows)
+        journal = node.config.directory / ERASURES_FILE
+        if replica.journal != (journal.read_bytes() if journal.exists() else b""):
+            found.append("it has another erasure journal")
+        return found
+
+    def _pairs(self) -> Iterator[tuple[Host, Host]]:
+        """Yield each honest agency that records, with each of its honest partners.
+
+        A liar's node sends like any other, but its partners cannot learn its era and key from its answers.
+        """
+        ledger = self._ledger
+        roster, _ = ledger.world.versions[-1]
+        names = list(roster.agencies)
+        for index, name in enumerate(names):
+            following = [*names[index + 1 :], *names[:index]]
+            for partner in following[:PARTNERS]:
+                if ledger.is_followed(ledger.hosts[name]) and ledger.is_followed(ledger.hosts[partner]):
+                    yield ledger.hosts[name], ledger.hosts[partner]
