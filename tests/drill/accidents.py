@@ -11,12 +11,14 @@ from pathlib import Path
 
 from ledger.errors import LedgerError
 from node.directory.config import load_config
+from node.partners.segments import SegmentFolder
 from tests.drill import forger, root_thief
 from tests.drill.families import Families
 from tests.drill.operators import Interrupted, Operators
 from tests.drill.oracle import check_not_in_log
 from tests.drill.region import Region, accepted_marks, send_to
 from tests.drill.server import Server
+from tests.drill.survivors import Survivors
 from tests.drill.visitors import Visitors
 from tests.support.agencies import wait_for
 from tests.support.going_back import DatabaseCopy
@@ -35,6 +37,8 @@ class Drill:
         """The accidents since all was last well."""
         self.commands = dict[tuple[str, ...], int]()
         """How many commands the operators have typed, by the accidents that they had to mend together."""
+        self.survivors: Survivors | None = None
+        """What the remedy has to bring back from a replica, unless a further accident loses data."""
         self._families = families
         self._postgres = dict[str, PostgresServer]()
         """The server of each of the district's databases, by its address."""
@@ -55,6 +59,9 @@ class Drill:
             self.operators.typed.clear()
             self.unmended.clear()
             self.district.remove_fuses()
+            if self.survivors is not None:
+                self.survivors.check()
+                self.survivors = None
 
     # Work, which may fail while an accident is not mended
 
@@ -141,6 +148,24 @@ class Drill:
 
     def dead_disk(self) -> None:
         _lose_disk(self.district)
+        self.region.at_node.clear()
+
+    def lost_server(self) -> None:
+        """The backups are lost too, and a clerk never returns. The new machine has units and passphrase."""
+        self.lost_laptop()
+        self.survivors = Survivors(self.region, self._families)
+        _lose_server(self.district)
+        self.region.at_node |= self.region.backed_up  # the last remedy has brought these back
+        self.region.backed_up.clear()
+
+    def lost_server_and_replicas(self) -> None:
+        """Only new keys are left. No seed draws this, because the families' oracle expects their links."""
+        self.lost_server()
+        for server in self.region.servers[1:]:
+            shutil.rmtree(
+                SegmentFolder(server.directory / "data", self.district.agency).path, ignore_errors=True
+            )
+        self.survivors = None
         self.region.at_node.clear()
 
     def partners_dead_disk(self) -> None:
@@ -361,6 +386,13 @@ class Drill:
 def _lose_disk(server: Server) -> None:
     server.power_off()
     shutil.rmtree(server.directory, ignore_errors=True)
+
+
+def _lose_server(server: Server) -> None:
+    _lose_disk(server)
+    for folder in (server.backups, server.key_copy):
+        shutil.rmtree(folder)
+    server.backups.mkdir()
 
 
 def _move(*servers: Server) -> None:

@@ -24,7 +24,8 @@ _IN_WORDS = re.compile(
     r"|restarts its node|[Mm]ake a backup(?!, because)|its cosign_first line"
     r"|again with the newest good backup|put this line at the top|archive = true|renewing its certificate"
     r"|confirm the list of slips|write its address into|[Pp]ut (?:that|their) passphrase into"
-    r"|Give your public key to the registrar|again without the root key|add --cut-off"
+    r"|Give your public key to the registrar|again without the root key|add --cut-off|add --new-keys"
+    r"|address with --url"
 )
 _LOOKS = re.compile(
     r"pledger (?:node doctor|office|outbox list|staff list|show|log|status)\b|.*--help|pledger roster draft$"

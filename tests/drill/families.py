@@ -196,7 +196,7 @@ class Families:
 
     def confirm(self, family: Family) -> None:
         """The family confirms its whole list, even what it had withdrawn. Without a slip, the clerk does."""
-        if not _has_open_slip(family):
+        if not has_open_slip(family):
             self._confirm_at_school(family)
         elif paused := family.ask("see").get("paused"):
             with self._confirming(family, paused, "the family"):
@@ -204,7 +204,7 @@ class Families:
 
     def confirm_carefully(self, family: Family) -> None:
         """The family heeds the warning, and first withdraws again what the node has forgotten."""
-        if _has_open_slip(family):
+        if has_open_slip(family):
             for item in family.listed_in(family.ask("see").get("paused", {})):
                 if item.is_withdrawn:
                     self._withdraw(family, item)
@@ -253,7 +253,7 @@ class Families:
             self.region.note(f"{who} has confirmed: {item}")
 
 
-def _has_open_slip(family: Family) -> bool:
+def has_open_slip(family: Family) -> bool:
     return not family.is_barred and family.ask_slip_state()["state"] == "opened"
 
 

@@ -19,6 +19,7 @@ from click.testing import CliRunner
 
 from cli import main
 from cli.terminal import output
+from node.admin.repair import restore
 from tests.support.memory_ledger import key
 
 NEW_PASSPHRASE = "the thief does not know this one"
@@ -40,6 +41,8 @@ class Program:
     words: Sequence[str]
     environment: Mapping[str, str]
     root_key: Path | None
+    listen: str
+    """This machine's stand-in for the usual address behind a web server, which machines cannot share."""
     fuse: Path
     """While this file exists, it says after how many more file operations a child is killed."""
 
@@ -79,7 +82,14 @@ class Program:
 
     @contextmanager
     def _attended(self) -> Iterator[None]:
-        with patch.object(output, "is_attended", lambda: True), patch.object(click, "prompt", self._answer):
+        with (
+            patch.object(output, "is_attended", lambda: True),
+            patch.object(click, "prompt", self._answer),
+            patch.object(restore, "BEHIND_A_WEB_SERVER", self.listen),
+            patch.object(
+                restore, "listen_address", lambda _: self.listen
+            ),  # the drill's web servers lack TLS
+        ):
             yield
 
     def _answer(self, question: str, *_: object, hide_input: bool = False, **__: object) -> str:

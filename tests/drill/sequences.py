@@ -15,7 +15,7 @@ from tests.drill.oracle import check_end
 from tests.drill.region import Region
 
 WORK = ("marks", "new_clerk", "backup", "reboot")
-RESTORES = ("dead_disk", "lost_databases", "lost_databases_and_boot", "backup_cut_short")
+RESTORES = ("dead_disk", "lost_databases", "lost_databases_and_boot", "backup_cut_short", "lost_server")
 SIGNINGS = (
     "snapshot_put_back",
     "snapshot_put_back_and_boot",
@@ -62,7 +62,9 @@ HARMLESS = (
     "all_addresses",
 )
 """The accidents in which the district loses nothing, so that they must pause nothing."""
-ON_POSTGRES = {*HARMLESS, "database_goes_back", "dead_disk", "backup_cut_short"} - {"restore_beside"}
+ON_POSTGRES = {*HARMLESS, "database_goes_back", "dead_disk", "backup_cut_short", "lost_server"} - {
+    "restore_beside"
+}
 """The other accidents copy or delete the databases together with the folder."""
 LONG_REMEDIES = (*RESTORES, *ROOT_THEFTS, "stolen_folder")
 GUARD_OPERATIONS = 2
@@ -87,7 +89,8 @@ def draw_sequence(seed: int) -> str:
             operations = RESTORE_OPERATIONS if is_long else SIGNING_OPERATIONS
             steps.append(f"{accident}:{random.randrange(operations)}")
         else:
-            if set(accidents) & set(ROOT_THEFTS):
+            takes_last_replica = agencies == 2 and "lost_server" in accidents and accident in OF_PARTNERS
+            if set(accidents) & set(ROOT_THEFTS) or takes_last_replica:
                 steps.append("remedy")
             elif accidents:
                 steps += random.choice([[], [f"remedy:{random.randint(1, 2)}"], ["remedy"]])
@@ -130,6 +133,8 @@ def _possible(agencies: int, before: Sequence[str]) -> list[str]:
         impossible.update(OF_PARTNERS)
     if "agency_leaves" in before:
         impossible.update(("stolen_folder", "lost_laptop", "new_address"))  # these write into the log
+    if agencies - before.count("partner_vanishes") == 1 or "agency_leaves" in before:  # there is no replica
+        impossible.add("lost_server")
     if agencies == 1:  # nobody would hear of the era
         impossible.update(THIEFS_ERAS)
     if set(before) & {*ROOT_THEFTS, "agency_leaves", "partner_vanishes"}:
@@ -138,6 +143,7 @@ def _possible(agencies: int, before: Sequence[str]) -> list[str]:
         impossible.update((*RESTORES, *(name for name in SIGNINGS if "snapshot" in name)))
     possible = [accident for accident in ACCIDENTS if accident not in impossible]
     possible += 5 * ["database_goes_back"]  # it stands for two databases in two stores
+    possible += 4 * possible.count("lost_server") * ["lost_server"]  # the only accident that needs a replica
     if before and before[-1] in (*RESTORES, *SIGNINGS, *ROOT_THEFTS):
         possible += 4 * ["killed_command"] + 2 * ["killed_node"]
     elif before and before[-1] not in KILLS:
@@ -194,8 +200,10 @@ def _take_step(drill: Drill, step: str) -> None:
     name, *numbers = step.split(":")
     drill.region.note(f"== {step}")
     getattr(drill, name)(*map(int, numbers))
-    if name in ACCIDENTS:
+    if name in (*ACCIDENTS, "lost_server_and_replicas"):
         drill.unmended.append(name)
+    if name in ACCIDENTS and name not in (*HARMLESS, "lost_server"):
+        drill.survivors = None
 
 
 def _visit(drill: Drill, families: Families) -> None:

@@ -176,6 +176,7 @@ class Server:
             words=list(map(str, words)),
             environment={"PLEDGER_DIR": str(self.directory)},  # "If a command names no folder, add yours"
             root_key=self.root_key if self.gives_root_key else None,
+            listen=f"{HOST}:{self.port}",
             fuse=self.root / f"{role}.fuse",
         )
 

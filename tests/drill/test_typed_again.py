@@ -139,7 +139,7 @@ CASES = {
         after=("pledger node restore {newest_backup} --keys {keys} --dir {folder} --check",),
     ),
     "node restore": Case(command=f"{RESTORE} {{newest_backup}} --keys {{keys}}", after=WORKS),
-    "node restore, new keys": Case(command=RESTORE, after=WORKS),
+    "node restore, new keys": Case(command=f"{RESTORE} --new-keys", after=WORKS),
     "node restore --moved": Case(command="pledger node restore --moved", after=WORKS),
 }
 IN_OUTBOX = ("admit staff", "staff grant", "staff renew", "staff revoke")

@@ -16,11 +16,17 @@ from tests.simulator.host import Host
 from tests.simulator.ledger import Broken, Participants
 from tests.simulator.trace import Trace
 from tests.support.memory_ledger import key
-from tests.support.partner_copies import NoReplica, differences, newest_head, stored_rows, unpack_replica
+from tests.support.partner_copies import (
+    NoReplica,
+    differences,
+    newest_head,
+    partners_in_circle,
+    stored_rows,
+    unpack_replica,
+)
 
 HEARTBEAT_MS = 300_000
 """The promise: a replica lacks no change that is older than five minutes."""
-PARTNERS = 2
 KEYS_FILES = ("keys.db", "keys.db-wal")
 
 
@@ -91,7 +97,9 @@ class ReplicaWatch:
             replica = unpack_replica(holder.config.data, origin, root)
         except (NoReplica, LedgerError) as error:
             return [str(error)]
-        found = differences(stored_rows(node.stores.database, node.stores.keys_database, origin), replica.rows)
+        found = differences(
+            stored_rows(node.stores.database, node.stores.keys_database, origin), replica.rows
+        )
         journal = node.config.directory / ERASURES_FILE
         if replica.journal != (journal.read_bytes() if journal.exists() else b""):
             found.append("it has another erasure journal")
@@ -104,9 +112,7 @@ class ReplicaWatch:
         """
         ledger = self._ledger
         roster, _ = ledger.world.versions[-1]
-        names = list(roster.agencies)
-        for index, name in enumerate(names):
-            following = [*names[index + 1 :], *names[:index]]
-            for partner in following[:PARTNERS]:
+        for name in roster.agencies:
+            for partner in partners_in_circle(name, list(roster.agencies)):
                 if ledger.is_followed(ledger.hosts[name]) and ledger.is_followed(ledger.hosts[partner]):
                     yield ledger.hosts[name], ledger.hosts[partner]
