@@ -92,7 +92,7 @@ class ReplicaWatch:
 
     def _differences(self, node: Node, holder: Host) -> list[str]:
         origin = node.own.origin
-        root = key(self._ledger.world.root_names[origin.agency])
+        root = key(f"{origin.agency} root")
         try:
             replica = unpack_replica(holder.config.data, origin, root)
         except (NoReplica, LedgerError) as error:
