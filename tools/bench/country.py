@@ -87,8 +87,7 @@ def _busy_node(scratch: Path, size: Size, side: Side) -> dict[str, float]:
     names = [f"agency-{number:02}" for number in range(AGENCIES[size])]
     record_schema = json.loads(RECORD_SCHEMA.read_bytes())
     real, *others = found_agencies(folder, names, record_schema=record_schema, format=1, **INTERVALS).values()
-    # The release refuses this setting, and stand-ins hold no replicas.
-    real.change_config("replication = true", "")
+    real.change_config("replication = false", "")  # the release refuses this setting
     put_off_scrubs(folder)
     path = clock.python_path(side.tree, side.libraries)
     nodes = Nodes(within=lambda agency: ["env", f"--chdir={side.tree}", f"PYTHONPATH={path}"])

@@ -44,12 +44,6 @@ def reopened(folder: Path, names: Sequence[str] = ("district",)) -> dict[str, Ag
     return {name: Agency(world, name, folder / name, port) for name, port in ports.items()}
 
 
-def switch_off_replication(*agencies: Agency) -> None:
-    """Let nodes neither send nor hold replicas."""
-    for agency in agencies:
-        agency.change_config("replication = true", "replication = false")
-
-
 def wait_replicated(agency: Agency) -> None:
     """Wait until all partners of a running node have its snapshot. Ask rarely, because that costs it time."""
     end_s = time.monotonic() + SNAPSHOT_S_MAX

@@ -65,7 +65,9 @@ Sent = tuple[str, bytes | None]
 
 def prepare(scratch: Path, size: Size) -> None:
     """Found two agencies, and fill Anna's portfolio at the first."""
-    agencies = found_agencies(scratch, AGENCIES, publish_interval_s=1.0, pull_interval_s=1.0)
+    agencies = found_agencies(
+        scratch, AGENCIES, replication=True, publish_interval_s=1.0, pull_interval_s=1.0
+    )
     filled.found(agencies["sport"]).close()
     agency = agencies["district"]
     school = School(agency, filled.found(agency))

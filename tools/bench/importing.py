@@ -97,7 +97,10 @@ class ImportSpeeds:
 
 def prepare(scratch: Path, size: Size) -> None:
     """Found the agencies, make the clerks' workspaces, and fill the first agency's node."""
-    owner = found_agencies(scratch, AGENCIES, publish_interval_s=0.05, pull_interval_s=1.0)[AGENCIES[0]]
+    agencies = found_agencies(
+        scratch, AGENCIES, replication=True, publish_interval_s=0.05, pull_interval_s=1.0
+    )
+    owner = agencies[AGENCIES[0]]
     local_ids = [f"p{number:05}" for number in range(ROWS[size])]
     register = Register(pupils={}).knowing([_pupil(local_id) for local_id in local_ids])
     for shape in SHAPES:

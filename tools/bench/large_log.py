@@ -44,7 +44,6 @@ def prepare(scratch: Path, size: Size) -> None:
     missing, entries = COPIED[size]
     agencies = found_agencies(scratch / "copied", PAIR, publish_interval_s=0.2, pull_interval_s=0.2)
     owner, copier = (agencies[name] for name in PAIR)
-    filled.switch_off_replication(owner, copier)  # or the copier would also get a snapshot
     with closing(filled.found(owner)) as node, closing(copier.node()) as copy:
         filled.copy(owner, node, copy)
         filled.pad(owner, [node, copy], entries - missing)

@@ -71,9 +71,9 @@ Figures = Mapping[str, float]
 def prepare(scratch: Path, size: Size) -> None:
     """Found the three ledgers, and fill the large node."""
     found = partial(found_agencies, names=AGENCIES, publish_interval_s=1.0, pull_interval_s=1.0)
-    found(scratch / "on")
-    filled.switch_off_replication(*found(scratch / "off").values())
-    owner = found(scratch / "large")[AGENCIES[0]]
+    found(scratch / "on", replication=True)
+    found(scratch / "off", replication=False)
+    owner = found(scratch / "large", replication=True)[AGENCIES[0]]
     _fill(owner, RECORDS[size])
     _write_real_keys(owner, scratch / ROOT_KEY_FILE)
 
@@ -148,7 +148,7 @@ def _daily_lines(scratch: Path, size: Size) -> Iterator[Measurement]:
 
 def _large_lines(scratch: Path, records: int) -> Iterator[Measurement]:
     owner, partner, _ = filled.reopened(scratch / "large", AGENCIES).values()
-    filled.switch_off_replication(owner)
+    owner.change_config("replication = true", "replication = false")
     with _running(scratch / "large") as ledger:
         quiet = {"mb": peak_mb(ledger.node.process.pid)}
         line = partial(_line, SharedRounds(ledger.make_snapshot), SharedRounds(lambda: quiet), rounds=1)

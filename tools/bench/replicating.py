@@ -40,7 +40,6 @@ def prepare(scratch: Path, size: Size) -> None:
 def write_log(scratch: Path, entries: int) -> None:
     """Found two agencies, and fill the log of the first agency."""
     agencies = found_agencies(scratch, PAIR, publish_interval_s=1.0, pull_interval_s=1.0)
-    filled.switch_off_replication(*agencies.values())  # or the empty node would also get a snapshot
     node = filled.found(agencies[PAIR[0]])
     filled.grow(agencies[PAIR[0]], [node], entries)
     node.close()
