@@ -15,7 +15,7 @@
 // A family has been handed the notice, and knows which class the child is in.
 const NEVER_NEW = ["notice", "enrolment"];
 const CAUSES = {
-  restore: n("The server was restored from a backup on {day}."),
+  restore: n("The server was restored from a copy on {day}."),
   rollback: n("On {day}, the database on the server went back to an earlier state."),
   fork: n("A fault on the server was repaired on {day}."),
   keys: n("On {day}, the server lost the keys to some of its records."),

@@ -129,8 +129,7 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
     browser.open(address)
     type_digits(browser, digits)
     assert (
-        "was restored from a backup on" in browser.text
-        and "You can still restrict the records" in browser.text
+        "was restored from a copy on" in browser.text and "You can still restrict the records" in browser.text
     )
     assert "Undo" in browser.buttons and "math" not in browser.text
     begin(browser, "Say no", "What do you want to forbid?")

@@ -11,7 +11,7 @@ from node.directory.config import Config, load_config
 from node.directory.config import format_config as format_toml
 from node.directory.opening_file import save_opening
 from tests.simulator.network import SCHEME
-from tests.support.agencies import Agency
+from tests.support.agencies import Agency, write_node_keys
 from tests.support.memory_ledger import World
 
 
@@ -24,7 +24,7 @@ def found(base: Path, names: tuple[str, ...], interval_s: float, *, is_fixed: bo
 def join(base: Path, world: World, name: str, names: Iterable[str], interval_s: float) -> Agency:
     """Create the directory of an agency that knows the addresses of ``names``, under the newest roster."""
     agency = Agency(world, name, base / name, 0)
-    (agency.directory / "keys").mkdir(parents=True)
+    write_node_keys(agency)
     (agency.directory / "roster").mkdir()
     for roster, signatures in world.versions:
         (agency.directory / "roster" / f"{roster.version}.json").write_bytes(roster.raw)
