@@ -12,7 +12,9 @@ from collections.abc import Iterator
 from ledger.errors import LedgerError
 from node.service.folder import ERASURES_FILE
 from node.service.node import Node
+from pledger.protocol.environment import HOUR_MS
 from tests.simulator.host import Host
+from tests.simulator.invariants import is_ahead
 from tests.simulator.ledger import Broken, Participants
 from tests.simulator.trace import Trace
 from tests.support.memory_ledger import key
@@ -109,10 +111,14 @@ class ReplicaWatch:
         """Yield each honest agency that records, with each of its honest partners.
 
         A liar's node sends like any other, but its partners cannot learn its era and key from its answers.
+        A node whose log a wrong clock has postdated does nothing until that hour has come.
         """
         ledger = self._ledger
         roster, _ = ledger.world.versions[-1]
         for name in roster.agencies:
+            owner = ledger.hosts[name]
+            if owner.node is not None and is_ahead(owner, owner.clock.now_ms() // HOUR_MS):
+                continue
             for partner in partners_in_circle(name, list(roster.agencies)):
-                if ledger.is_followed(ledger.hosts[name]) and ledger.is_followed(ledger.hosts[partner]):
-                    yield ledger.hosts[name], ledger.hosts[partner]
+                if ledger.is_followed(owner) and ledger.is_followed(ledger.hosts[partner]):
+                    yield owner, ledger.hosts[partner]

@@ -16,6 +16,7 @@ from node.partners import change_log, segments
 from node.partners.segments import FOLDER_NAME
 from node.service.folder import ERASURES_FILE, NODE_KEY_FILE
 from node.service.node import Node
+from pledger.protocol.environment import HOUR_MS
 from tests.support.going_back import DatabaseCopy
 from tests.support.memory_ledger import key
 from tests.support.replicating import PARTNERS, Replicating, replicating
@@ -189,6 +190,10 @@ def switch_off_and_on(three: Replicating) -> None:
     three.set_replication("district", is_on=True)
 
 
+def write_with_a_wrong_clock(three: Replicating) -> None:
+    three.node.change_log.write_if_due(three.newest.time_ms + 5 * HOUR_MS)
+
+
 def wait_two_weeks(three: Replicating) -> None:
     three.days_later(14, "district", *PARTNERS)
 
@@ -199,6 +204,7 @@ GAPS = [
     fail_between_the_two_commits,
     put_back_older_keys,
     switch_off_and_on,
+    write_with_a_wrong_clock,
     wait_two_weeks,
 ]
 
