@@ -218,6 +218,7 @@ def drill(memory: Path) -> Iterator[Drill]:
         (base / "votes").rename(agency.directory / "votes")
         failure = notes.FailureNote(problem="the disk was full", is_damage=False)
         notes.write_note(agency.config().data / notes.FAILED_BACKUP_FILE, failure)
+        notes.write_note(agency.config().data / notes.REHEARSAL_FILE, notes.RehearsalNote(checked_s=0))
         shutil.copytree(base, base.with_name("stopped"))
         yield made
     finally:

@@ -224,6 +224,15 @@ def test_a_new_snapshot_begins_by_itself(on_each_database: Replicating, gap: Cal
         three.check_replicas()
 
 
+def test_a_new_generation_is_the_newest_even_if_the_clock_was_put_back(three: Replicating) -> None:
+    change_log = three.node.change_log
+    change_log.write_if_due(three.newest.time_ms + HOUR_MS // 2)
+    ahead = three.newest
+    change_log.abandon(ahead.generation)
+    three.settle()
+    assert three.newest.generation != ahead.generation and three.newest.time_ms > ahead.time_ms
+
+
 def test_an_erasure_is_replicated_and_leaves_no_search_tag_at_the_node(three: Replicating) -> None:
     database = three.node.stores.database
     tags = set(database.column("SELECT identity FROM portfolio"))
