@@ -16,6 +16,9 @@ class MachineClock:
         """``start_ms`` is the true time at the loop's 0."""
         self.offset_ms = 0
         self.drift = 0.0
+        self.was_an_hour_back = False
+        """Whether the clock has ever been put back by an hour, at once or in steps."""
+        self._offset_ms_max = 0
         self._loop_s = loop_s
         self._start_ms = start_ms
 
@@ -27,9 +30,16 @@ class MachineClock:
         """Return the time that this clock shows."""
         return self._start_ms + int(self._loop_s() * 1000 * (1 + self.drift)) + self.offset_ms
 
+    def jump(self, offset_ms: int) -> None:
+        """Show the true time plus an offset."""
+        self.offset_ms = offset_ms
+        self._offset_ms_max = max(self._offset_ms_max, offset_ms)
+        self.was_an_hour_back |= self._offset_ms_max - offset_ms >= MS_IN_HOUR
+
     def set_right(self) -> None:
         """Remove offset and drift."""
-        self.offset_ms, self.drift = 0, 0.0
+        self.jump(0)
+        self.drift = 0.0
 
 
 FIRST_MS = HOUR * MS_IN_HOUR

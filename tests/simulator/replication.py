@@ -62,9 +62,15 @@ class ReplicaWatch:
                 host.start()
 
     def skip_to_heartbeat(self) -> None:
-        """Put all clocks forward by the time after which every change must be on its way."""
-        for host in self._ledger.hosts.values():
-            host.clock.offset_ms += HEARTBEAT_MS
+        """Put all clocks forward by the time after which every change must be on its way.
+
+        After a clock was put back by an hour, an abandoned replica can pass for the newest for an hour.
+        """
+        hosts = self._ledger.hosts.values()
+        skip_ms = HEARTBEAT_MS + HOUR_MS * any(host.clock.was_an_hour_back for host in hosts)
+        for host in hosts:
+            host.clock.was_an_hour_back = False
+            host.clock.offset_ms += skip_ms
             self._since_ms = host.clock.now_ms()
 
     def unsent(self) -> list[str]:

@@ -94,7 +94,7 @@ class MachineFaults:
             host.clock.drift = chance.uniform(-0.01, 0.01)
         while True:
             span = MS_IN_HOUR // 4 if chance.random() < 0.6 else 6 * MS_IN_HOUR
-            host.clock.offset_ms = chance.randint(-span, span)
+            host.clock.jump(chance.randint(-span, span))
             self.trace.note("clock", host.name, host.clock.offset_ms)
             await asyncio.sleep(chance.expovariate(1 / 10))
 
