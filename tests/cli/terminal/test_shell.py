@@ -135,7 +135,7 @@ def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
     """The demo is left out, because its keys have no passphrase."""
     asking = {"take_passphrase", "open_session", "_made", "_sign_and_submit", "read_root_key"}
     for path, tree in trees().items():
-        if not re.match("cli/(?!.*/demo.py)|pledger/(workspace|sheets|imports|drafts)|node/admin", path):
+        if not re.match("cli/(?!.*/demo[._])|pledger/(workspace|sheets|imports|drafts)|node/admin", path):
             continue
         methods = (member for node in tree.body if isinstance(node, ast.ClassDef) for member in node.body)
         for function in (*tree.body, *methods):  # an inner function uses the arguments of the outer one
