@@ -222,7 +222,7 @@ python3 -m pip download --quiet --dest build/wheels \
     --require-hashes --only-binary :all: --requirement docker/requirements.txt >"$work/wheels.log" 2>&1 \
     || { tail -20 "$work/wheels.log" >&2; fail "the pinned wheels cannot be fetched (on Debian: apt install python3-pip)"; }
 # Like the wheels, TweetNaCl is fetched here, because a container may reach no registry.
-tweetnacl=$(npm pack --silent --ignore-scripts --pack-destination "$work" "$(field package <node/web/tweetnacl.json)") \
+tweetnacl=$(npm pack --silent --ignore-scripts --pack-destination "$work" "$(field package <node/pages/tweetnacl.json)") \
     || fail "TweetNaCl cannot be fetched (on Debian: apt install npm)"
 tar --extract --file "$work/$tweetnacl" --directory build --strip-components 1 package/nacl-fast.min.js
 chown 10001 "$work"

@@ -60,6 +60,10 @@ class Origin:
         """Path of the log's folder among the ledger's published files."""
         return f"log/{self.agency}/{self.era}"
 
+    def place(self, index: int) -> str:
+        """Return the place of an entry of this log as people read and type it, such as ``district/1/20``."""
+        return format_place(self.agency, Place(self.era, index))
+
 
 @lru_cache(maxsize=ORIGINS_KEPT)
 def parse_origin(text: str) -> Origin:
@@ -115,3 +119,8 @@ class Head:
     era: Positive
     size: Natural
     root: Hash
+
+
+def format_place(agency: str, place: Place) -> str:
+    """Return the name of an entry by its place, such as ``district/1/20``."""
+    return f"{agency}/{place.era}/{place.index}"

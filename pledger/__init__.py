@@ -1,4 +1,4 @@
-"""The client library: staff, auditors and nodes use it to talk to a ledger.
+"""The client library, and the school's workspace with its imports, which is most of it.
 
 Programs use only the names in ``__all__``, which API.md describes. All modules below this package are
 internal, and change without notice::
@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 
 __all__ = [
     "Busy",
+    "Certificate",
     "Fact",
     "LedgerError",
     "LogEntry",
@@ -45,6 +46,7 @@ __all__ = [
 
 _MODULES = {
     "Busy": "pledger.errors",
+    "Certificate": "pledger.workspace.families.certificates",
     "Fact": "pledger.drafts.facts",
     "LedgerError": "ledger.errors",
     "LogEntry": "pledger.api.logs",
@@ -81,6 +83,7 @@ if TYPE_CHECKING:
     from pledger.errors import Busy, NoWorkspace, OtherWorkspace
     from pledger.news import News
     from pledger.protocol.messages import Unreachable
+    from pledger.workspace.families.certificates import Certificate
     from pledger.workspace.pupils.newcomers import Newcomer
     from pledger.workspace.recording.portfolio import SignedRecord
 

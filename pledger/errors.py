@@ -44,6 +44,10 @@ class LostDatabase(NoWorkspace):
     """A workspace has its key and its settings, but no database."""
 
 
+class EntriesRefused(LedgerError):
+    """The node has refused entries that were signed earlier. The workspace's news has the reasons."""
+
+
 class Busy(LedgerError):
     """Another program holds the lock of the workspace. Nothing was signed, so the call can be repeated.
 
@@ -88,7 +92,7 @@ class OtherWorkspace(LedgerError):
 NEW_SUBJECT = "subject.new"
 """Code of a subject that neither the school's list nor a curriculum has."""
 LINE_DOUBTS = ("line.surname", "line.sensitive", NEW_SUBJECT)
-"""Codes of the doubts about a text (`pledger.drafts.wording`), which a person can confirm."""
+"""Codes of the doubts about a text (`pledger.drafts.sensitive_text`), which a person can confirm."""
 INVALID = "field.invalid"
 """Code of a value that its field does not accept."""
 

@@ -44,7 +44,7 @@ __all__ = [
 
 SLOW_MODULE = re.compile(r"^pytestmark = .*pytest\.mark\.slow", re.MULTILINE)
 
-pytest.register_assert_rewrite("tests.support.both_verifiers")
+pytest.register_assert_rewrite("tests.support.both_verifiers", "tests.support.healing_ledger")
 clock.start()
 
 # A busy machine is no defect. CI tries the same examples each time, unless RANDOM_SEEDS is set.

@@ -16,7 +16,7 @@ import pytest
 from ledger.tlog.note import format_vkey, verifier_of
 from pledger.base.version import VERSION
 from pledger.client.http_client import HttpClient
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import fetch_json
 from tests import clock
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.distribution import build, install, run

@@ -143,7 +143,7 @@ def test_a_change_that_switches_nothing_off_is_told_as_not_caught(server: Pytest
 @pytest.mark.slow
 @pytest.mark.parametrize("replacement", ["(nowhere, 'leaf.prev'", "(((, 'leaf.prev'"])
 def test_a_program_that_does_not_run_is_not_caught(server: PytestServer, replacement: str) -> None:
-    broken = replace(LEAF_PREV, replacement=replacement, tests=("tests/ledger/log/test_state.py",))
+    broken = replace(LEAF_PREV, replacement=replacement, tests=("tests/ledger/log/test_chain.py",))
     found = hunt(server, broken, seeds=0)
     assert not found.is_caught and found.why.startswith("does not run")
 

@@ -2,7 +2,7 @@
 //
 // The scripts are no modules: a page is one file, and browsers cannot import from a part of a file. So each script names
 // what it uses in `global` comments, and what it offers in an `exported` comment. ESLint checks these comments against
-// the script, and tests/node/web/test_scripts.py checks them against the other scripts of each page.
+// the script, and tests/node/pages/test_scripts.py checks them against the other scripts of each page.
 
 const {recommended} = require("@eslint/js").configs;
 
@@ -22,7 +22,7 @@ module.exports = [
     }
   },
   {
-    files: ["node/web/*.js"],
+    files: ["node/pages/*.js"],
     languageOptions: {
       globals: fromBrowser(`
         Blob FileReader MessageChannel Response TextDecoder TextEncoder URL atob btoa clearTimeout console crypto

@@ -36,8 +36,8 @@ from click.testing import CliRunner
 from cli.main import pledger
 from ledger.errors import LedgerError
 from ledger.verify.ledger import verify
+from pledger.audit.sources import HttpSource
 from pledger.client.http_client import HttpClient
-from pledger.dossier.sources import HttpSource
 from pledger.drafts.curricula import curricula
 from tests import clock
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, wait_for

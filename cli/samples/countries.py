@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from ledger.schema.vocabulary import About
+from ledger.schema.vocabulary import UnitDetails
 
 SAMPLES = Path(__file__).parent
 AGENCIES = ("district", "sport", "centre")
@@ -18,7 +18,7 @@ class DemoSchool(NamedTuple):
 
     agency_title: str
     unit: str
-    about: About
+    about: UnitDetails
     samples: Sequence[str]
     """The class list, then lists about the pupils of the class."""
 
@@ -49,19 +49,19 @@ RUSSIA = Country(
         "district": DemoSchool(
             "Управление образования Светлоозёрска",
             "school-7",
-            About(title="Средняя школа № 7", town="Светлоозёрск", telephone="+7 000 555-01-07"),
+            UnitDetails(title="Средняя школа № 7", town="Светлоозёрск", telephone="+7 000 555-01-07"),
             ["roster", "results", "attendance", "awards"],
         ),
         "sport": DemoSchool(
             "Комитет по спорту Светлоозёрска",
             "club-3",
-            About(title="Спортивная школа «Волна»", town="Светлоозёрск", telephone="+7 000 555-03-77"),
+            UnitDetails(title="Спортивная школа «Волна»", town="Светлоозёрск", telephone="+7 000 555-03-77"),
             ["roster-sport", "sport-federation", "gto-federation", "certificates-sport"],
         ),
         "centre": DemoSchool(
             "Управление культуры Светлоозёрска",
             "centre-2",
-            About(
+            UnitDetails(
                 title="Музыкальная школа им. М. И. Глинки", town="Светлоозёрск", telephone="+7 000 555-08-42"
             ),
             ["roster-centre", "courses-centre"],
@@ -70,7 +70,7 @@ RUSSIA = Country(
     club=DemoSchool(
         "Управление образования Светлоозёрска",
         "club-5",
-        About(title="Клуб плавания «Дельфин»", town="Светлоозёрск", telephone="+7 000 555-05-19"),
+        UnitDetails(title="Клуб плавания «Дельфин»", town="Светлоозёрск", telephone="+7 000 555-05-19"),
         [],
     ),
     pupil="7a-01",
@@ -85,26 +85,26 @@ ENGLAND = Country(
         "district": DemoSchool(
             "Wrenshire County Council",
             "oakfield",
-            About(title="Oakfield Community School", town="Marlbrook", telephone="01632 960 214"),
+            UnitDetails(title="Oakfield Community School", town="Marlbrook", telephone="01632 960 214"),
             ["roster", "gcse-grades", "a-level-grades", "awards"],
         ),
         "sport": DemoSchool(
             "Wrenshire Sport Partnership",
             "riverside-club",
-            About(title="Marlbrook Swimming Club", town="Marlbrook", telephone="01632 960 377"),
+            UnitDetails(title="Marlbrook Swimming Club", town="Marlbrook", telephone="01632 960 377"),
             ["roster-sport", "sport"],
         ),
         "centre": DemoSchool(
             "Wrenshire Music Service",
             "music-centre",
-            About(title="Hartwell School of Music", town="Hartwell", telephone="01632 960 842"),
+            UnitDetails(title="Hartwell School of Music", town="Hartwell", telephone="01632 960 842"),
             ["roster-centre", "courses"],
         ),
     },
     club=DemoSchool(
         "Wrenshire County Council",
         "dolphins",
-        About(title="Marlbrook Dolphins", town="Marlbrook", telephone="01632 960 519"),
+        UnitDetails(title="Marlbrook Dolphins", town="Marlbrook", telephone="01632 960 519"),
         [],
     ),
     pupil="10a-01",

@@ -11,7 +11,7 @@ import time
 from cli.terminal import output
 from pledger.i18n import say
 from pledger.protocol.messages import ProblemAnswer, Unreachable
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.node_name import fetch_identity
 from pledger.workspace.store.folder import WorkspaceFolder
 
 START_MAX_S = 20.0
@@ -51,11 +51,11 @@ def _is_starting(url: str, ledger_id: str) -> bool:
 
     try:
         with HttpClient(url, START_MAX_S) as client:
-            status = client.run(fetch_json("/v1/status"))
+            found = client.run(fetch_identity())
     except (Unreachable, ProblemAnswer) as error:
         return type(error) is Unreachable  # nobody listens yet; its subclasses are other errors
-    if status.get("ledger_id", ledger_id) != ledger_id:
+    if found.ledger_id not in (None, ledger_id):
         raise Unreachable(
             "the node of another ledger answers at {url}: stop it, and start yours with pledger node run", url
         )
-    return status.get("cause") in _STARTING
+    return found.cause in _STARTING

@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
 
 from cli.wording.answer import Part, Table
+from pledger.column_mapping.grid import number_of
+from pledger.column_mapping.layout import Column, Layout
+from pledger.column_mapping.questions import Answers, Key, Question
+from pledger.column_mapping.reading import Reading
+from pledger.column_mapping.row_outcomes import Account
+from pledger.column_mapping.saved import PERIOD
 from pledger.drafts.names import sort_key
 from pledger.i18n import headings, quoted, say, translated
-from pledger.imports.account import Account
-from pledger.imports.grid import number_of
-from pledger.imports.layout import Column, Layout
-from pledger.imports.questions import Answers, Key, Question
-from pledger.imports.reading import Reading
-from pledger.imports.saved import PERIOD
 from pledger.spoken import spoken, value_text
 from pledger.workspace.importing.preview import Preview
 from pledger.workspace.importing.questions import key_text, meaning_title, source_of, title_of, worded
@@ -32,6 +32,7 @@ def reading_parts(preview: Preview, *, with_records: bool) -> Iterator[Part]:
         yield say("Using the column settings that you chose for an earlier file.")
     for layout in (table.layout for table in reading.tables):
         yield from table_parts(layout, reading)
+    yield from map(translated, preview.account.date_orders)
     yield translated(preview.account.summary)
     yield from (f"  {line}" for line in left_out_lines(preview.account))
     if preview.values:
@@ -77,7 +78,7 @@ def rows_text(layout: Layout) -> str:
     ends = dict.fromkeys(map(grid.row_name, [*lines.rows[:1], *lines.rows[-1:]]))
     header = ", ".join(map(grid.row_name, layout.header))
     return say(
-        "Rows of the header: {header}. Rows of pupils: {rows}.",
+        "Row numbers of the header: {header}. Row numbers of the pupils: {rows}.",
         header=header or "–",
         rows="–".join(ends) or "–",
     )

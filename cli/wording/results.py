@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any, TypeAlias
 
 from cli.wording.advice import cell_problem
 from cli.wording.answer import Answer, Part, Table
+from ledger.records.record import Record
 from ledger.sentence import Sentence
 from pledger.i18n import headings, say, say_label
+from pledger.spoken import spoken, value_text
 from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.store.register import Register
 from pledger.workspace.sync.delivery import Outcome
+from pledger.workspace.sync.receipts import place_in
 
 IDS_SHOWN = 4
 """Most waiting entries to name in a line. ``outbox list`` shows all."""
@@ -30,9 +34,49 @@ _NOT_SENT = Sentence(
     plural="{count} records are signed and kept in the outbox ({names}); nothing was sent. To send, type: "
     "pledger outbox send",
 )
+_SUMMARY_FIELDS = ("subject_title", "title", "result", "value")
+
+AcceptedLines: TypeAlias = Callable[[OutboxEntry, str], Iterable[str]]
+"""Says what an accepted entry has done, given the entry and its place."""
 
 
-def answer_of(recording: SubmitResult) -> Answer:
+def added_lines(stored: OutboxEntry, place: str) -> Iterator[str]:
+    """Yield the line for an accepted list. Commands take the entry's id to work on the whole list."""
+    entry = stored.entry_id.hex()[:16]
+    if len(stored.records) == 1:
+        record = stored.records[0].hash.hex()[:16]
+        yield say(
+            "Added record {record} as entry {entry} ({place}).", record=record, entry=entry, place=place
+        )
+    else:
+        yield say(
+            "Added {count} record as entry {entry} ({place}).",
+            count=len(stored.records),
+            entry=entry,
+            place=place,
+            plural="Added {count} records as entry {entry} ({place}).",
+        )
+
+
+def record_line(sentence: Sentence, record: Record, place: str, register: Register) -> str:
+    """Fill a sentence with a record's pupil, its main values or else its kind, and a place."""
+    pupil = register.with_pupil(record.pseudonym)
+    fields = record.fields
+    values = [value_text(name, fields[name], fields) for name in _SUMMARY_FIELDS if name in fields]
+    return say(
+        sentence,
+        name=pupil.name if pupil else say("a pupil who is not in the register"),
+        what=", ".join(values) or spoken("title", record.kind),
+        place=place,
+    )
+
+
+def check_line(record: Record) -> str:
+    """Return the line with the command that verifies a new record."""
+    return say("To check it, type: {command}", f"pledger verify {record.hash.hex()[:16]}")
+
+
+def answer_of(recording: SubmitResult, accepted_lines: AcceptedLines = added_lines) -> Answer:
     """Return a command's output: which records were added, already existed, were refused, or are unsent."""
     return Answer(
         value={
@@ -42,7 +86,7 @@ def answer_of(recording: SubmitResult) -> Answer:
             "refused": [cell_problem(refusal) for refusal in recording.refusals],
             "entries": [*map(_entry_value, recording.outcomes), *map(_waiting_value, recording.unsent)],
         },
-        parts=tuple(_result_lines(recording)),
+        parts=tuple(_result_lines(recording, accepted_lines)),
         errors=recording.errors,
     )
 
@@ -71,11 +115,12 @@ def issuers_caveat(recording: SubmitResult) -> str:
     )
 
 
-def _result_lines(recording: SubmitResult) -> Iterator[Part]:
+def _result_lines(recording: SubmitResult, accepted_lines: AcceptedLines) -> Iterator[Part]:
     outcomes = recording.outcomes
     for outcome in outcomes:
         if outcome.stored is not None and outcome.problem is None:
-            yield _accepted_line(outcome.stored, outcome.index)
+            assert outcome.stored.receipt is not None
+            yield from accepted_lines(outcome.stored, place_in(outcome.stored.receipt))
     known_records = [record for outcome in outcomes for record in outcome.known]
     if known_records:
         yield say("{count} already recorded and left unchanged:", len(known_records))
@@ -103,26 +148,6 @@ def _result_lines(recording: SubmitResult) -> Iterator[Part]:
             recording.pupils_left,
             plural="{count} pupils are marked in the register as having left",
         )
-
-
-def _accepted_line(stored: OutboxEntry, index: int | None) -> str:
-    count = len(stored.records)
-    entry = stored.entry_id.hex()[:16]
-    if count == 1:
-        record = stored.records[0].hash.hex()[:16]
-        return say(
-            "Added record {record} (entry {entry}, log index {index}).",
-            record=record,
-            entry=entry,
-            index=index,
-        )
-    return say(
-        "Added {count} record (entry {entry}, log index {index}).",
-        count=count,
-        entry=entry,
-        index=index,
-        plural="Added {count} records (entry {entry}, log index {index}).",
-    )
 
 
 def _waiting_line(left: Sequence[OutboxEntry], *, is_stopped: bool) -> str:

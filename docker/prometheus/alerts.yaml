@@ -35,6 +35,10 @@ groups:
         for: 1h
         annotations:
           summary: "{{ $labels.agency }} has no current replica of {{ $labels.instance }}"
+      - alert: DamageHealed
+        expr: pledger_healed == 1
+        annotations:
+          summary: "damage in {{ $labels.what }} has healed at {{ $labels.instance }}: check the disk"
       - alert: ReaderPassesOn
         expr: pledger_reader_ready == 0
         for: 10m

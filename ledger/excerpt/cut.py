@@ -25,7 +25,7 @@ from ledger.excerpt.form import (
 )
 from ledger.forks.branches import BranchReader, History
 from ledger.forks.evidence import check_evidence
-from ledger.forks.standing import ProvenBranch, Standing
+from ledger.forks.fork_choice import ForkChoice, ProvenBranch
 from ledger.governance.authorization import Authority, grants_on, theft_of
 from ledger.governance.quorum import deciding_terms, format_card_entries, head_in
 from ledger.log.layout import PieceKind
@@ -63,7 +63,7 @@ Branch = TypeVar("Branch", bound=WholeBranch)
 class HeldLogs(Protocol[Branch]):
     """All logs of a node or a dossier."""
 
-    def standing(self, agency: str) -> Standing[Branch]:
+    def fork_choice(self, agency: str) -> ForkChoice[Branch]:
         """Return the branches of an agency's log, and which of them count."""
         ...
 
@@ -83,7 +83,7 @@ class HeldLogs(Protocol[Branch]):
 def agency_with(logs: HeldLogs[Branch], agencies: Iterable[str], entry_id: bytes) -> str | None:
     """Return the agency for which an entry was signed, if a branch of its log has the entry."""
     for agency in agencies:
-        for branch in logs.standing(agency).live:
+        for branch in logs.fork_choice(agency).live:
             index = branch.reader.index_of(entry_id)
             if index is not None and index < branch.head.size:
                 return _leaf_at(branch.reader, index).header.agency
@@ -92,26 +92,26 @@ def agency_with(logs: HeldLogs[Branch], agencies: Iterable[str], entry_id: bytes
 
 def cut_excerpt(logs: HeldLogs[Branch], agency: str, question: Question) -> Excerpt:
     """Return the excerpt of an agency's log that answers a question. Unknown entries are left out."""
-    standing = logs.standing(agency)
-    if standing.state is None:
+    fork_choice = logs.fork_choice(agency)
+    if fork_choice.state is None:
         return NOTHING
-    cutter = _Cutter(logs, standing, question)
+    cutter = _Cutter(logs, fork_choice, question)
     for place in (*cutter.places_of(question.entries), *question.places):
-        cutter.show_entry(standing.state.authority, place)
+        cutter.show_entry(fork_choice.state.authority, place)
     return cutter.excerpt()
 
 
 class _Cutter(Generic[Branch]):
     """Collects the branches, leaves and certificates of one excerpt."""
 
-    def __init__(self, logs: HeldLogs[Branch], standing: Standing[Branch], question: Question) -> None:
+    def __init__(self, logs: HeldLogs[Branch], fork_choice: ForkChoice[Branch], question: Question) -> None:
         """Begin with all that says which history is the log, and how far it is certified."""
         self._logs = logs
-        self._standing = standing
+        self._fork_choice = fork_choice
         self._question = question
         self._held = defaultdict[int, list[ProvenBranch[Branch]]](list)
         """All branches by era. A void branch is shown only if a rival of the log continues it."""
-        for branch in (*standing.live, *standing.void):
+        for branch in (*fork_choice.live, *fork_choice.void):
             self._held[branch.head.era].append(branch)
         self._branches = defaultdict[int, list[ProvenBranch[Branch]]](list)
         """Those that are shown, by era."""
@@ -120,9 +120,9 @@ class _Cutter(Generic[Branch]):
         self._pinned = set[bytes]()
 
         certified = list(dict.fromkeys(self._certified_branches()))
-        rivals = [rival.head for rival in standing.open_branches()[:1]]
-        rivals += standing.branches_with_other_agencies()
-        for head in (standing.end, *(branch.head for branch in certified), *rivals):
+        rivals = [rival.head for rival in fork_choice.open_branches()[:1]]
+        rivals += fork_choice.branches_with_other_agencies()
+        for head in (fork_choice.end, *(branch.head for branch in certified), *rivals):
             self._add_history(head)
         for branch in self._shown_branches():
             self._show_keys(branch)
@@ -131,7 +131,7 @@ class _Cutter(Generic[Branch]):
 
     def places_of(self, entry_ids: Iterable[bytes]) -> Iterator[Place]:
         """Yield the places that these entries have in the log. A repair may have moved them."""
-        for state in self._standing.history:
+        for state in self._fork_choice.history:
             for branch in self._holders(state)[:1]:
                 indexes = map(branch.reader.index_of, entry_ids)
                 yield from (Place(state.era, index) for index in indexes if index is not None)
@@ -143,10 +143,10 @@ class _Cutter(Generic[Branch]):
             return
         key = leaf.header.author
         if key in authority.revoked:
-            self._show(self._standing.history, authority.revoked[key])
+            self._show(self._fork_choice.history, authority.revoked[key])
         theft = theft_of(authority, key, place)
-        if theft and self._holders_at(self._standing.history, theft.end):  # else it is not published yet
-            self._show(self._standing.history, theft.end)
+        if theft and self._holders_at(self._fork_choice.history, theft.end):  # else it is not published yet
+            self._show(self._fork_choice.history, theft.end)
             self._show_with_rights(authority, theft.start)  # for its date
 
     def excerpt(self) -> Excerpt:
@@ -156,7 +156,7 @@ class _Cutter(Generic[Branch]):
         unexplained = list(self._open_pieces("unexplained", self._is_contradicting))
         notes = [note for notes in self._notes.values() for note in notes]
         compared = [state for reader in readers for state in (reader.head, reader.kept) if state is not None]
-        compared += self._standing.limits.heads
+        compared += self._fork_choice.limits.heads
         compared += map(head_in, (*notes, *map(parse_note, unexplained)))
         sizes = sizes_by_era(compared)
         return Excerpt(
@@ -168,15 +168,19 @@ class _Cutter(Generic[Branch]):
 
     def _certified_branches(self) -> Iterator[ProvenBranch[Branch]]:
         """Yield the branches whose certificates are newest, contradicted, voted away, or settle an era."""
-        standing = self._standing
-        for head in (*standing.certified[-1:], *standing.contradicted[:1], *standing.voted_away[-1:]):
-            holders = (branch for branch in standing.live if branch.has(head))
+        fork_choice = self._fork_choice
+        for head in (
+            *fork_choice.certified[-1:],
+            *fork_choice.contradicted[:1],
+            *fork_choice.voted_away[-1:],
+        ):
+            holders = (branch for branch in fork_choice.live if branch.has(head))
             yield from [branch for branch in holders if branch.certified_size == head.size][:1]
-        if standing.last_certified:
-            yield standing.last_certified
+        if fork_choice.last_certified:
+            yield fork_choice.last_certified
 
     def _add_history(self, head: Head) -> None:
-        for state in self._standing.branches.history(head):
+        for state in self._fork_choice.branches.history(head):
             if not self._holders(state):
                 holders = [branch for branch in self._held[state.era] if branch.has(state)]
                 self._branches[state.era] += holders[:1]
@@ -185,7 +189,7 @@ class _Cutter(Generic[Branch]):
         return [branch for era in sorted(self._branches) for branch in self._branches[era]]
 
     def _shown_live(self, era: int) -> list[ProvenBranch[Branch]]:
-        return [branch for branch in self._branches[era] if not self._standing.is_void(branch.head)]
+        return [branch for branch in self._branches[era] if not self._fork_choice.is_void(branch.head)]
 
     def _holders(self, state: Head) -> list[ProvenBranch[Branch]]:
         return [branch for branch in self._branches[state.era] if branch.has(state)]
@@ -216,7 +220,7 @@ class _Cutter(Generic[Branch]):
 
     def _show_with_rights(self, authority: Authority, place: Place) -> Leaf | None:
         """Show a leaf of the log with the grants and the roster of its day; return None if there is none."""
-        history = self._standing.history
+        history = self._fork_choice.history
         holders = self._holders_at(history, place)
         if not holders:
             return None
@@ -229,7 +233,7 @@ class _Cutter(Generic[Branch]):
 
     def _show_certificates(self, branch: ProvenBranch[Branch]) -> None:
         """Show a branch's newest certificate, the transitions that lead to it, and their pins."""
-        history = self._standing.branches.history(branch.head)
+        history = self._fork_choice.branches.history(branch.head)
         authority = branch.state_at(branch.head.size).authority
         trusted = self._question.trusted_version
         newest, transitions = self._logs.certificates(branch.reader)
@@ -245,7 +249,7 @@ class _Cutter(Generic[Branch]):
     def _open_pieces(self, kind: PieceKind, is_proof: Callable[[bytes, int], bool]) -> Iterator[bytes]:
         """Yield the first piece that proves a fork, of each era that is not repaired."""
         for era, branches in self._held.items():
-            if branches and not self._standing.is_repaired(era):
+            if branches and not self._fork_choice.is_repaired(era):
                 pieces = self._logs.pieces(branches[0].reader, kind)
                 yield from islice((raw for raw in pieces if is_proof(raw, era)), 1)
 
@@ -253,7 +257,7 @@ class _Cutter(Generic[Branch]):
         """Return whether evidence convicts a shown key. A vote may have replaced the key that it accuses."""
         log_keys = (branch.log_key for branch in self._shown_live(era))
         try:
-            check_evidence(evidence, self._standing.limits.suspects(era, log_keys))
+            check_evidence(evidence, self._fork_choice.limits.suspects(era, log_keys))
         except (Malformed, VerificationError):
             return False
         return True

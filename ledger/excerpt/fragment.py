@@ -12,10 +12,10 @@ from itertools import pairwise
 
 from ledger.errors import Malformed, VerificationError
 from ledger.excerpt.form import ShownBranch
-from ledger.governance.events import Reconcile
+from ledger.governance.public_records import Reconcile
 from ledger.governance.quorum import head_in
+from ledger.log.chain import reconcile_of
 from ledger.log.leaf import Leaf, parse_leaf
-from ledger.log.state import reconcile_of
 from ledger.origin import Head, parse_origin
 from ledger.sentence import Sentence
 from ledger.tlog.merkle import check_consistency, check_inclusion

@@ -1,1 +1,1 @@
-"""Logs with two histories: the evidence, and the rules for their repair."""
+"""Logs with two histories: the evidence, the fork choice, and the repair."""

@@ -26,7 +26,7 @@ from typing import Any, Literal, Protocol, TypeAlias
 from ledger import codec, crypto
 from ledger.entry import DOMAIN, parse_header, public_hash
 from ledger.errors import Malformed, VerificationError
-from ledger.governance.events import Card, card_in, parse_governance
+from ledger.governance.public_records import Card, card_in, parse_governance
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.log.leaf import Leaf
 from ledger.origin import Origin, parse_origin
@@ -197,7 +197,7 @@ def check_evidence(raw: bytes, suspects: SuspectKeys) -> Fork:
         return fork
     _check_signed(value[2], value[3], fork.origin, suspects.log_keys)
     if fork.kind == "leaf":
-        _check_leaves(value, fork.index)
+        _check_leaves(value, fork.origin, fork.index)
     return fork
 
 
@@ -294,7 +294,7 @@ def _check_signed(one: bytes, two: bytes, origin: Origin, log_keys: Collection[b
         raise VerificationError("the two checkpoints are not signed by the same log key of {origin}", origin)
 
 
-def _check_leaves(value: list[Any], index: int) -> None:
+def _check_leaves(value: list[Any], origin: Origin, index: int) -> None:
     """Raise `VerificationError` unless leaf ``index`` is the first in which the histories differ.
 
     Both leaves lie under the roots of their notes, and the hashes to the left of both paths are equal.
@@ -307,11 +307,11 @@ def _check_leaves(value: list[Any], index: int) -> None:
         lefts.append(_left_siblings(index, checkpoint.size, path))
     if value[5][0] == value[6][0]:
         raise VerificationError(
-            "invalid fork evidence: both histories have the same leaf at index {index}", index
+            "invalid fork evidence: both histories have the same leaf at {place}", origin.place(index)
         )
     if lefts[0] != lefts[1]:
         raise VerificationError(
-            "invalid fork evidence: the histories already differ before index {index}", index
+            "invalid fork evidence: the histories already differ before {place}", origin.place(index)
         )
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 
 from ledger.errors import Malformed
-from ledger.schema.vocabulary import About
+from ledger.schema.vocabulary import UnitDetails
 
 TITLE_CHARS_MAX = 120
 """Longest title or town. The full names of Russian schools have about a hundred characters."""
@@ -31,7 +31,7 @@ def check_title(text: str) -> None:
         )
 
 
-def check_about(about: About) -> None:
+def check_about(about: UnitDetails) -> None:
     """Raise `Malformed` unless a school's title is valid, and its town and telephone are valid or empty."""
     check_title(about.title)
     if about.town:

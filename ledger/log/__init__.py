@@ -1,1 +1,1 @@
-"""An agency's log: its leaves, its files, and which leaf may come next."""
+"""An agency's log: its leaves, their hash chain, and its files."""

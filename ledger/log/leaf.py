@@ -4,7 +4,9 @@ A leaf is ``[version, prev, received_hour, header, signature, bodies]``, at most
 tile bundle writes the length of an entry in two bytes. The hash ``SHA-256(00 ‖ leaf)`` links the next leaf to
 this leaf, and is also the leaf hash in the Merkle tree. ``bodies`` is empty for a private entry. A public
 entry contains its governance records, in the order of their hashes, so a node that copies the tiles has all
-governance records. The rules that concern earlier leaves too are in ``ledger.log.state``.
+governance records. The rules that concern earlier leaves too are in ``ledger.log.chain``.
+
+FORMAT 9 specifies the leaf. `own_violations` is step 2 of FORMAT 11.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ledger import codec
+from ledger.days import EpochDay, EpochHour
 from ledger.entry import Entry, Header, entry_of, public_hash, records_root
 from ledger.errors import UNKNOWN_FORMAT, LaterLeaf, Malformed, Violation
 from ledger.rules import violation
@@ -19,9 +22,8 @@ from ledger.tlog import merkle
 from ledger.tlog.tiles import ENTRY_BYTES_MAX
 
 VERSION = 1
-HOUR_MAX = 70_000_000
-"""Latest hour, counted from 1970. It is in the year 9955, so that the next day is still a date with a year of
-four digits."""
+HOUR_MAX: EpochHour = 70_000_000
+"""Latest hour. It is in the year 9955, so that the next day is still a date with a year of four digits."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,7 +32,7 @@ class Leaf:
 
     raw: bytes
     prev: bytes
-    received_hour: int
+    received_hour: EpochHour
     entry: Entry
     hash: bytes = field(init=False)
 
@@ -43,15 +45,15 @@ class Leaf:
         return self.entry.header
 
     @property
-    def day(self) -> int:
-        """The day on which the entry was received, in days since 1970 (UTC). A grant must cover it."""
+    def day(self) -> EpochDay:
+        """The day on which the entry was received. A grant must cover it."""
         return self.received_hour // 24
 
 
-def make_leaf(entry: Entry, *, prev: bytes, received_hour: int) -> Leaf:
+def make_leaf(entry: Entry, *, prev: bytes, received_hour: EpochHour) -> Leaf:
     """Return the leaf that puts ``entry`` after the leaf with the hash ``prev``.
 
-    ``received_hour`` is in hours since 1970. Raise `Malformed` if the leaf is too large.
+    Raise `Malformed` if the leaf is too large.
     """
     fields = [VERSION, prev, received_hour, entry.header.raw, entry.signature, list(entry.bodies)]
     raw = codec.encode(fields)
@@ -95,7 +97,7 @@ def check_version(raw: bytes) -> None:
         raise LaterLeaf("an entry has the newer format version {version}: upgrade this program", version)
 
 
-def _checked_leaf(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
+def _checked_leaf(raw: bytes, prev: bytes, hour: EpochHour, entry: Entry) -> Leaf:
     if len(prev) != 32 or hour > HOUR_MAX:
         raise Malformed("invalid log leaf: prev does not have 32 bytes, or received_hour is out of range")
     header = entry.header
@@ -114,6 +116,7 @@ def own_violations(leaf: Leaf, *, is_signed: bool, index: int | None = None) -> 
     the report.
     """
     violations = []
+    # `entry.root` stops anybody from changing the public records under a true signature.
     if leaf.header.is_public:
         try:
             root = records_root([public_hash(body) for body in leaf.entry.bodies])
@@ -124,6 +127,7 @@ def own_violations(leaf: Leaf, *, is_signed: bool, index: int | None = None) -> 
                 violations.append(
                     violation("entry.root", "the entry's content does not match its signed hash", index=index)
                 )
+    # `entry.signature` stops an entry in the name of a key that the writer does not hold.
     if not is_signed:
         violations.append(
             violation("entry.signature", "the entry's signature does not match its author's key", index=index)

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Sequence
 from ledger.errors import VerificationError
 from ledger.governance.roster import Roster, valid_schemas
 from ledger.proofs.record_proof import parse_record_proof
-from ledger.records.award_texts import LANGUAGES, award_texts
-from ledger.records.credential import SignedAward, parse_award
+from ledger.records.award_texts import LANGUAGES, WORDINGS, award_texts
+from ledger.records.open_badge import SignedAward, parse_award
 
 
 def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
@@ -44,9 +44,10 @@ def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequ
         )
     kinds = [schema.kinds[name] for schema in valid_schemas(rosters) if name in schema.kinds]
     texts = (
-        award_texts(name, found.shown.fields, language, kind.labels)
+        award_texts(name, found.shown.fields, language, kind.labels, wording)
         for kind in kinds
         for language in LANGUAGES
+        for wording in WORDINGS
     )
     is_explained = any(signed.award.narrative in kind.explanation.values() for kind in kinds)
     is_named = any(signed.award.issuer_name == roster.titles.get(agency) for roster in rosters)

@@ -46,8 +46,3 @@ def parse_entry_name(text: str) -> EntryName | None:
         place = Place(int(parts["era"]), int(parts["index"]))
         return EntryName(Question(agency=parts["agency"], places=(place,)), ledger=parts["ledger"])
     return None
-
-
-def format_place(agency: str, place: Place) -> str:
-    """Return the name of an entry by its place, such as ``district/1/20``."""
-    return f"{agency}/{place.era}/{place.index}"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from ledger.errors import Malformed
 from ledger.excerpt.view import LoggedLeaf, LogView
 from ledger.governance.authorization import valid_grants_on
-from ledger.governance.events import parse_scope, scope_commitment
+from ledger.governance.public_records import parse_scope, scope_commitment
 from ledger.governance.roster import valid_schemas
 from ledger.proofs.claim import Claim
 from ledger.records.portfolio import named_schools

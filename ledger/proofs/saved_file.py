@@ -32,8 +32,8 @@ def parse_saved(data: bytes) -> SavedRecords:
     """Parse a file of records and proofs that a family saved; raise `Malformed` for any other file.
 
     The file is a node's answer to ``see`` with proofs, as JSON with bytes in hex. The parts without proofs
-    are for people, but must not contradict the proofs. A file of 0.5.0 or earlier may also have an
-    ``inventory``, and rows with nothing but a hash. Both are ignored.
+    are for people, but must not contradict the proofs. A file of 0.6.0 or earlier may also have an
+    "inventory", and rows with nothing but a hash. Both are ignored.
     """
     try:
         match parse_json(data, "records"):

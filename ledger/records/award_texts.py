@@ -3,7 +3,7 @@
 A verifier compares an award with these words, decades after the award was signed. So **the words and their
 order are part of the format, and never change**, whatever the pages call things. That is why they are here,
 and not in the catalogue of translations. A code without words stands for itself, also in all later versions.
-Better words need a second function, and verifiers must then accept both.
+Better words need a further entry in `WORDINGS`, because verifiers must accept the earlier words too.
 """
 
 from __future__ import annotations
@@ -79,6 +79,13 @@ _WORDS: Mapping[tuple[str, str], tuple[str, str]] = {
     ("counted_in", "half_days"): ("half days", "половина дня"),
 }
 """(field, code) to the words for the code in each of the `LANGUAGES`."""
+_ADDED_WORDS = {("scale", "as_level"): ("AS level, e to a (best)", "AS level, от e до a (лучшая)")}
+WORDINGS = {
+    "first": _WORDS,
+    "russia": {**_WORDS, **_ADDED_WORDS},
+    "elsewhere": {**_WORDS, **_ADDED_WORDS, ("level", "national"): ("national", "национальный")},
+}
+"""The words of awards up to release 0.6.0, and the later words for Russian ledgers and for all others."""
 
 
 class AwardTexts(NamedTuple):
@@ -90,7 +97,11 @@ class AwardTexts(NamedTuple):
 
 
 def award_texts(
-    kind: str, fields: Mapping[str, Any], language: str, labels: Mapping[str, Mapping[str, str]] | None = None
+    kind: str,
+    fields: Mapping[str, Any],
+    language: str,
+    labels: Mapping[str, Mapping[str, str]] | None = None,
+    wording: str = "first",
 ) -> AwardTexts:
     """Return the texts of a record's award in one of the `LANGUAGES`. Lines are copied unchanged.
 
@@ -99,7 +110,7 @@ def award_texts(
     side = LANGUAGES.index(language)
 
     def words(name: str, value: object) -> str:
-        known = _WORDS.get((name, str(value)))
+        known = WORDINGS[wording].get((name, str(value)))
         return known[side] if known else str(value)
 
     parts = [

@@ -9,7 +9,7 @@ There are two sorts of proofs:
 - A record of the wrong child: the confirmation of a second member of staff. The keeper holds the withdrawal.
 
 A key belongs to staff if a registrar or the root key has signed its grant (``ledger.records.proven_grants``).
-The node could leave a slip out, so the keeper says which slips exist (`Knowledge`). The node could also
+The node could leave a slip out, so the keeper says which slips exist (`KnownPortfolio`). The node could also
 conceal that a slip was opened, so a slip that nobody seems to have opened never expires here. No proof shows
 that a request was not taken back, or that a grant was not revoked: therefore the keeper waits `DAYS_HIDDEN`.
 """
@@ -99,7 +99,7 @@ class Copy:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Knowledge:
+class KnownPortfolio:
     """What a workspace or node knows about a portfolio from its own copies, to check proofs of erasure."""
 
     ledger_id: bytes
@@ -135,7 +135,7 @@ def staff_requests(records: Iterable[Record]) -> Iterator[Envelope]:
 
 
 def proven_records(
-    proof: ErasureProof, rights: Sequence[StaffRight], known: Knowledge, today: datetime.date
+    proof: ErasureProof, rights: Sequence[StaffRight], known: KnownPortfolio, today: datetime.date
 ) -> set[bytes]:
     """Return the hashes of the local copies that a proof of erasure allows to be destroyed on ``today``.
 
@@ -175,7 +175,7 @@ def _proven_misfiled(confirmation: Envelope, copies: Mapping[bytes, Copy]) -> se
 
 
 def _checked_portfolio(
-    pseudonym: bytes, records: Sequence[Record], known: Knowledge, copies: Mapping[bytes, Copy]
+    pseudonym: bytes, records: Sequence[Record], known: KnownPortfolio, copies: Mapping[bytes, Copy]
 ) -> PortfolioRecords:
     """Return the family's keys and requests in a proof of erasure.
 
@@ -221,7 +221,7 @@ def _in_order(records: Iterable[Record], copies: Mapping[bytes, Copy]) -> list[R
 
 
 def _proven_erased(
-    held: PortfolioRecords, known: Knowledge, copies: Mapping[bytes, Copy], today: datetime.date
+    held: PortfolioRecords, known: KnownPortfolio, copies: Mapping[bytes, Copy], today: datetime.date
 ) -> set[bytes]:
     """Return the copies that all holders of full rights asked to erase, once the last deadline has passed."""
     records = [copy.record for copy in copies.values()]
@@ -249,7 +249,7 @@ def _proven_erased(
     return {name for name, acts in asking.items() if verdicts[_hashes(acts)]}
 
 
-def _is_asked_after(act: Record, record: Record, copies: Mapping[bytes, Copy], known: Knowledge) -> bool:
+def _is_asked_after(act: Record, record: Record, copies: Mapping[bytes, Copy], known: KnownPortfolio) -> bool:
     """Return whether the erasure request ``act`` is no older than ``record``.
 
     It must also be no older than the last cancellation of this record's erasure.
@@ -262,7 +262,11 @@ def _is_asked_after(act: Record, record: Record, copies: Mapping[bytes, Copy], k
 
 
 def _is_complete(
-    held: PortfolioRecords, acts: Sequence[Record], due: str, known: Knowledge, copies: Mapping[bytes, Copy]
+    held: PortfolioRecords,
+    acts: Sequence[Record],
+    due: str,
+    known: KnownPortfolio,
+    copies: Mapping[bytes, Copy],
 ) -> bool:
     """Return whether a proof accounts for every slip that staff issued or ended by ``due`` (ISO day)."""
 
@@ -297,7 +301,7 @@ def _check_form(record: Record, pseudonym: bytes, record_schema: RecordSchema) -
         raise Malformed("a proof of erasure may contain only the keys and requests of one family")
 
 
-def _check_request(request: Envelope, known: Knowledge) -> None:
+def _check_request(request: Envelope, known: KnownPortfolio) -> None:
     """Raise `VerificationError` unless a request is signed, and meant for this ledger and agency."""
     if (request.ledger_id, request.agency) != (known.ledger_id, known.agency):
         raise VerificationError("the request is addressed to another ledger or agency")

@@ -27,7 +27,7 @@ from ledger.schema.record_types import ends_in, is_withdrawal
 _NEVER = "9999-12-31"
 
 
-class Logged(NamedTuple):
+class LoggedAt(NamedTuple):
     """The position of a record in the log, and the day (ISO) on which it was received."""
 
     place: Place
@@ -42,10 +42,10 @@ class _Leaving:
     is_graduation: bool
     first_logged: Place
     """The place of the record's first version."""
-    stood: tuple[Logged, Logged] | None
+    stood: tuple[LoggedAt, LoggedAt] | None
     """When the record was logged, and when it was corrected or withdrawn; None while it is live."""
 
-    def hides_result(self, result: Record, logged: Logged, first_logged: Place) -> bool:
+    def hides_result(self, result: Record, logged: LoggedAt, first_logged: Place) -> bool:
         if self.stood is not None and not self.stood[0].place < logged.place < self.stood[1].place:
             return False
         if self.is_graduation and _is_examination(result):
@@ -57,7 +57,7 @@ class _Leaving:
         return first <= day <= last
 
 
-def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], Logged]) -> set[bytes]:
+def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], LoggedAt]) -> set[bytes]:
     """Return the hashes of the records of clubs and examination offices to hide because the pupil has left.
 
     The result includes the records of their accesses. ``logged`` finds a record in the log. It is not called
@@ -91,7 +91,7 @@ def may_destroy(record: Record) -> bool:
     return record.kind != "transfer"
 
 
-def _leavings(portfolio: Portfolio, logged: Callable[[Record], Logged]) -> Iterator[_Leaving]:
+def _leavings(portfolio: Portfolio, logged: Callable[[Record], LoggedAt]) -> Iterator[_Leaving]:
     live = ((move, None) for move in portfolio.moves)
     for record, after in (*live, *portfolio.ended.values()):
         if record is not None and record.kind == "transfer":
@@ -110,7 +110,7 @@ def _first_version(portfolio: Portfolio, record: Record) -> Record:
     return record
 
 
-def _date_of(result: Record, logged: Logged) -> str:
+def _date_of(result: Record, logged: LoggedAt) -> str:
     """Return a result's date. For a result that has only a school year, return the latest possible day."""
     return str(result.fields.get("date") or min(logged.day, f"{ends_in(result.period)}-08-31"))
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from ledger.days import EpochDay
 from ledger.errors import Violation
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, portfolio_records
 from ledger.records.record import Record
@@ -30,11 +31,11 @@ class FirstPlace:
 
     portfolio: Portfolio
     author: RecordAuthor
-    day: int
+    day: EpochDay
 
 
 def judge_moved(
-    portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: int, first: FirstPlace
+    portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: EpochDay, first: FirstPlace
 ) -> list[Violation]:
     """Return the rules that a record breaks in ``portfolio`` after a fork's repair moved the record.
 

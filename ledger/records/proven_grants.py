@@ -11,7 +11,7 @@ from collections.abc import Iterable, Set
 from ledger.crypto import is_signature
 from ledger.errors import LedgerError
 from ledger.governance.authorization import EARLY_DAYS
-from ledger.governance.events import Card, Grant, parse_governance, parse_scope, scope_commitment
+from ledger.governance.public_records import Card, Grant, parse_governance, parse_scope, scope_commitment
 from ledger.log.leaf import own_violations, parse_leaf
 from ledger.records.erasure import StaffRight
 

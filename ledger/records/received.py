@@ -13,8 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from ledger.days import EpochDay
 from ledger.errors import Violation
-from ledger.persistent import LayeredMap
+from ledger.immutable import LayeredMap
 from ledger.records.portfolio import Portfolio, PortfolioSummary, RecordAuthor, fits_kind, judge
 from ledger.records.record import Record
 from ledger.schema.record_types import RecordSchema, is_withdrawal
@@ -30,15 +31,15 @@ def judge_received(
     records: Sequence[Record],
     author: RecordAuthor,
     *,
-    day: int,
+    day: EpochDay,
     earlier: Iterable[Record] = (),
 ) -> list[Violation]:
     """Return the rules that the records of an entry break, whichever other records are missing.
 
     The caller may not know the terms under which the entry was accepted. So ``record_schemas`` (the newest
     first) and ``author`` may have the terms of several times, and the entry has to fit those of one time.
-    ``day`` (since 1970) is the day of any leaf with the entry. ``earlier`` has the records that the entry
-    replaces and the pupils' earlier family keys, as far as they are known.
+    ``day`` is the day of any leaf with the entry. ``earlier`` has the records that the entry replaces and the
+    pupils' earlier family keys, as far as they are known.
     """
     by_pupil = dict[bytes, dict[bytes, Record]]()
     for record in earlier:
@@ -63,7 +64,7 @@ def _judge_entry(
     record_schema: RecordSchema,
     records: Sequence[Record],
     author: RecordAuthor,
-    day: int,
+    day: EpochDay,
     earlier: Mapping[bytes, Mapping[bytes, Record]],
 ) -> list[Violation]:
     violations = list[Violation]()

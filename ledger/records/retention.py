@@ -3,8 +3,6 @@
 A longer period applies at once. A shorter period applies only `NOTICE_DAYS` after the node or workspace first
 saw it, so that families can save their records and agencies can correct a mistake. Each node and each
 workspace counts from its own day: a date in the roster would be chosen by those who sign the roster.
-
-All days are days since 1970.
 """
 
 from __future__ import annotations
@@ -13,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise, product
 
-from ledger.days import day_number, day_of
+from ledger.days import EpochDay, day_number, day_of
 from ledger.records.record import Record
 from ledger.schema.record_types import Kind, RecordSchema, applied_kind, kept_until
 
@@ -27,7 +25,7 @@ class SeenSchema:
     """The record schema of a roster version, and the day on which this node or workspace first saw it."""
 
     record_schema: RecordSchema
-    first_seen_day: int
+    first_seen_day: EpochDay
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -39,7 +37,7 @@ class Shortening:
     months_after: int
 
 
-def last_day(versions: Sequence[SeenSchema], record: Record, logged_day: int) -> int | None:
+def last_day(versions: Sequence[SeenSchema], record: Record, logged_day: EpochDay) -> EpochDay | None:
     """Return the last day on which a record is kept; None if no version has the record's kind.
 
     ``versions`` are all roster versions, oldest first. ``logged_day`` is the day of the record's leaf.
@@ -52,12 +50,12 @@ def last_day(versions: Sequence[SeenSchema], record: Record, logged_day: int) ->
     return max(days, default=None)
 
 
-def schemas_in_force(versions: Sequence[SeenSchema], day: int) -> list[RecordSchema]:
+def schemas_in_force(versions: Sequence[SeenSchema], day: EpochDay) -> list[RecordSchema]:
     """Return the record schemas whose retention still protects records on ``day``."""
     return [record_schema for record_schema, end in _with_ends(versions) if end is None or day <= end]
 
 
-def announced_shortenings(versions: Sequence[SeenSchema], day: int) -> list[tuple[Shortening, int]]:
+def announced_shortenings(versions: Sequence[SeenSchema], day: EpochDay) -> list[tuple[Shortening, EpochDay]]:
     """Return each shortening of retention that is pending on ``day``, with the old period's last day.
 
     A change that a later version has reversed is left out.
@@ -84,7 +82,7 @@ def shortenings(before: RecordSchema, after: RecordSchema) -> list[Shortening]:
     return sorted(found)
 
 
-def _with_ends(versions: Sequence[SeenSchema]) -> Iterator[tuple[RecordSchema, int | None]]:
+def _with_ends(versions: Sequence[SeenSchema]) -> Iterator[tuple[RecordSchema, EpochDay | None]]:
     """Yield each record schema with the last day on which it protects records; None for the newest."""
     for version, following in pairwise(versions):
         yield version.record_schema, following.first_seen_day + NOTICE_DAYS

@@ -16,10 +16,11 @@ from ledger.crypto import is_signature
 from ledger.entry import Entry
 from ledger.errors import LedgerError, Malformed, MissingData
 from ledger.forks.branches import START
-from ledger.forks.standing import RosterLimits
-from ledger.governance.events import Reconcile
+from ledger.forks.fork_choice import RosterLimits
+from ledger.governance.public_records import Reconcile
 from ledger.governance.roster import Roster, shown_eras
 from ledger.log import layout
+from ledger.log.chain import reconcile_of
 from ledger.log.layout import (
     COSIGNED_FILES,
     LogPath,
@@ -30,7 +31,6 @@ from ledger.log.layout import (
     transition_file,
 )
 from ledger.log.leaf import own_violations, parse_leaf
-from ledger.log.state import reconcile_of
 from ledger.origin import Origin
 from ledger.rules import violation
 from ledger.sentence import Sentence

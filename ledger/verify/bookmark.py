@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from ledger.days import EpochHour
 from ledger.governance import authorization
 from ledger.governance.authorization import Authority
-from ledger.governance.events import Governance, Revoke, encode_governance, parse_governance
+from ledger.governance.public_records import Governance, Revoke, encode_governance, parse_governance
 from ledger.governance.roster import Roster
-from ledger.log.state import ChainState
+from ledger.log.chain import ChainState
 from ledger.origin import Origin, Place
 from ledger.tlog.merkle import CompactRange
 
@@ -22,7 +23,7 @@ class Bookmark:
     size: int
     subtrees: tuple[bytes, ...]
     head: bytes
-    hour: int
+    hour: EpochHour
     records: tuple[tuple[Place, bytes, bytes], ...]
     """Place, author and body of the public records in force, in the order in which they took effect."""
 

@@ -9,7 +9,7 @@ from itertools import pairwise
 from ledger.errors import Malformed
 from ledger.governance.differences import differences
 from ledger.governance.roster import Roster
-from ledger.log.state import ChainState
+from ledger.log.chain import ChainState
 from ledger.sentence import Sentence
 from ledger.verify.ledger import Audit
 
@@ -55,9 +55,9 @@ def counts_of(state: ChainState, entries: int) -> LogCounts:
 def audited_counts(audit: Audit) -> dict[str, LogCounts]:
     """Return the counts of each agency that has a valid log."""
     return {
-        agency.agency: counts_of(agency.standing.state, sum(size for _, size in agency.counted()))
+        agency.agency: counts_of(agency.fork_choice.state, sum(size for _, size in agency.counted()))
         for agency in audit.agencies
-        if agency.standing.state is not None
+        if agency.fork_choice.state is not None
     }
 
 

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import TypeAlias
 
 from ledger.errors import LedgerError
+from ledger.log.chain import AFTER_NEWER, ChainState
 from ledger.log.layout import (
     COSIGNED_FILES,
     transition_file,
 )
-from ledger.log.state import AFTER_NEWER, ChainState
 from ledger.sentence import Sentence
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, check_no_extensions, open_checkpoint, parse_checkpoint

@@ -12,10 +12,10 @@ from ledger.governance import quorum
 from ledger.governance.authorization import SignedCard
 from ledger.governance.quorum import CertifiedExtent
 from ledger.log import layout
+from ledger.log.chain import ChainState
 from ledger.log.layout import (
     WITNESSED_FILE,
 )
-from ledger.log.state import ChainState
 from ledger.sentence import Sentence
 from ledger.tlog import note
 from ledger.tlog.checkpoint import parse_checkpoint
@@ -118,7 +118,7 @@ class Cosignatures:
             )
         if names := self._missing_cosigners():
             text = Sentence(
-                "{text}; these files lack the cosignatures of {names}", text=text, names=", ".join(names)
+                "{text}; the cosignatures of {names} are missing", text=text, names=", ".join(names)
             )
         self._found.add("log.level", text)
 

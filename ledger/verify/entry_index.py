@@ -20,7 +20,7 @@ from heapq import nsmallest
 from typing import IO, TypeAlias
 
 from ledger.entry import SHORT_ID_BYTES
-from ledger.persistent import LayeredMap
+from ledger.immutable import LayeredMap
 
 Scratch: TypeAlias = Callable[[], IO[bytes]]
 """Function that opens an empty file, which is deleted when it is closed."""

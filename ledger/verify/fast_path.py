@@ -4,7 +4,7 @@ A plain leaf is a private entry in which nothing is wrong. Private leaves of the
 ``prev``, hour, root and signature, which are at fixed places of the canonical form. The bytes around them
 decide everything else. `judge_bundle` judges a bundle without the log, on any core, and `extend_plain`
 appends the result to a log. Both return None if they are *not sure* that all leaves are valid. Then
-``ledger.log.state.extend`` judges the bundle from the start and reports problems. So nothing is ever refused
+``ledger.log.chain.extend`` judges the bundle from the start and reports problems. So nothing is ever refused
 here, and a test checks that `extend` accepts everything that is accepted here.
 """
 
@@ -19,11 +19,12 @@ from hashlib import sha256
 from typing import TypeAlias
 
 from ledger.crypto import verify_many
+from ledger.days import EpochDay, EpochHour
 from ledger.entry import DOMAIN, Header, parse_header
 from ledger.errors import Malformed
 from ledger.governance.authorization import Author, judge_author
+from ledger.log.chain import ChainState, key_role_violations
 from ledger.log.leaf import HOUR_MAX
-from ledger.log.state import ChainState, key_role_violations
 from ledger.tlog.merkle import HASH_BYTES
 from ledger.tlog.tiles import Tile, bundles_of, decode_bundle
 
@@ -56,9 +57,9 @@ class PlainLeaves:
     """
 
     prev: bytes
-    hours: tuple[int, int]
+    hours: tuple[EpochHour, EpochHour]
     """Hour of the first leaf and of the last leaf. The hours never go back."""
-    writers: frozenset[tuple[bytes, int]]
+    writers: frozenset[tuple[bytes, EpochDay]]
     """The key of each author, with the days on which the author's leaves were received."""
     ledger_id: bytes
     agency: str
@@ -208,7 +209,7 @@ def extend_plain(state: ChainState, plain_leaves: PlainLeaves) -> ChainState | N
     return replace(state, tree=tree, head=plain_leaves.hashes[-HASH_BYTES:], hour=plain_leaves.hours[1])
 
 
-def _may_write(state: ChainState, key: bytes, day: int) -> bool:
+def _may_write(state: ChainState, key: bytes, day: EpochDay) -> bool:
     author = judge_author(state.authority, key, day=day, index=state.size)
     return isinstance(author, Author) and not key_role_violations(
         author, state.authority, is_public=False, day=day, index=state.size

@@ -1,12 +1,15 @@
 """The offline verifier: takes a ledger's published files and a ledger id, and returns a report.
 
 This module combines what other modules judge (``ledger.governance.roster``, ``ledger.verify.log`` over
-``ledger.log.state``, ``ledger.governance.quorum``). It has no rules of its own, and must not import keys or
+``ledger.log.chain``, ``ledger.governance.quorum``). It has no rules of its own, and must not import keys or
 hash functions. It needs little memory: a single bundle of 256 entries at a time, and the names of all files.
 Entry ids go to a temporary file (`ledger.verify.entry_index`). No length in the input is trusted. Each file
 of the tree is compared with the leaves, or a warning says that the file was not read.
 
 The verifier cannot prove that nothing newer exists: it judges only the files that it gets.
+
+FORMAT 12 specifies the verdict, and FORMAT 12.2 the trusted version. The numbered steps for a roster version
+are in ``ledger.verify.rosters``, and those for a log begin in ``ledger.verify.log``.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ from typing import Any
 
 from ledger.crypto import VerifyMany, verify_many
 from ledger.errors import Malformed, Violation
-from ledger.forks.standing import RosterLimits, limits_of
+from ledger.forks.fork_choice import RosterLimits, limits_of
 from ledger.governance.authorization import SignedCard, cards_by_hash
 from ledger.governance.quorum import head_in
 from ledger.governance.roster import (
@@ -28,8 +31,8 @@ from ledger.governance.roster import (
     members_of,
 )
 from ledger.log import layout
+from ledger.log.chain import open_log
 from ledger.log.layout import LogPath, Progress, RosterPath, Source, format_tree_path, parse_tree_path
-from ledger.log.state import open_log
 from ledger.origin import Head, Origin
 from ledger.rules import violation
 from ledger.sentence import Sentence
@@ -92,11 +95,14 @@ def audit(
     """
     trust = trust_in(ledger)
     ledger_id = trust.ledger_id
+    # FORMAT 12.2, rule 3: stops a source with a rival roster, or without the invitation's version.
     rosters, violations = trust.read(source)
     if violations and violations[0].rule.name == OTHER_LEDGER:
         return Audit(report.problem_report(ledger_id, OTHER_LEDGER, violations[0].detail))
     names = source.names() or []
+    # FORMAT 12: stops a copy with a gap in its roster versions from passing as an older ledger.
     violations += _later_versions(names, rosters) if not violations else []
+    # FORMAT 12, names: stops an archive that unpacks to other files than those that were verified.
     problems = report.problems_of("", [*_name_violations(names), *violations])
     if not rosters:
         return Audit(_report(ledger_id, [], problems, []))
@@ -120,18 +126,23 @@ def audit(
     witnesses = witnesses_of(cards.values())
     warnings = list(unchecked_signatures(source, rosters))
     for agency in agencies:
+        # FORMAT 12, step 5: a quorum's cosignatures stop an owner from showing a history of its own.
         agency.certify(cards, more.get(agency.agency, ()))
         agency.judge(level, witnesses)
         problems += agency.problems()
         warnings += agency.warnings()
+    # FORMAT 12, out of date: finds a copy of a log that ends before a card which other logs pin.
     outdated, hints = outdated_logs(agencies, cards)
+    # FORMAT 12, unsettled forks: stops a copy that has lost a repair from blaming the agency.
     problems = excuse_forks([*problems, *outdated], agencies, cards)
     warnings += hints
     warnings += _unread_warnings(names, rosters, agencies)
+    # FORMAT 12.2, rule 3: stops a thief of old keys from blaming the agency by leaving out the vote.
     if _blames_replaced_keys(problems, trusted, len(rosters)):
         return Audit(report.problem_report(ledger_id, "roster.missing", Sentence(OLDER, len(rosters))))
     if len(rosters) < len(trusted.rosters):
         warnings.append(Sentence(OLDER, len(rosters)))
+    # FORMAT 12.2, rule 2: stops a few founders from certifying a false log under an old roster version.
     retired = list(_retired_logs(agencies, trusted))
     if level == "certified":
         problems += retired
@@ -151,7 +162,7 @@ def _retired_logs(agencies: Iterable[AgencyVerifier], ledger: TrustedSource) -> 
     for agency in agencies:
         roster = agency.certified_under
         if roster is not None and ledger.is_retired(roster):
-            origin = agency.tree.origin(agency.standing.end.era)
+            origin = agency.tree.origin(agency.fork_choice.end.era)
             yield from report.problems_of(str(origin), [violation("log.level", retired_text(roster))])
 
 
@@ -267,7 +278,7 @@ def certify_alone(
     outdated, _ = outdated_logs([own, *others], cards)
     for problem in outdated:
         if problem.agency == own.agency:
-            own.tree.found.undecided.append((own.standing.end.era, violation(problem.code, problem.text)))
+            own.tree.found.undecided.append((own.fork_choice.end.era, violation(problem.code, problem.text)))
     return cards
 
 

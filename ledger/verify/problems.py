@@ -63,10 +63,10 @@ class BranchProblems:
                     continue
                 self.warn(
                     Sentence(
-                        "{path}: entry {index} is not part of the log, so its problem is only a warning: "
+                        "{path}: entry {entry} is not part of the log, so its problem is only a warning: "
                         "{problem}",
                         path=self._path("checkpoint"),
-                        index=breach.index,
+                        entry=self._origin.place(breach.index or 0),
                         problem=breach,
                     )
                 )

@@ -1,6 +1,7 @@
 """Reads the roster versions among a ledger's files, and checks each version from the ledger id on.
 
 Code that only needs the roster imports this module, and none of the modules that judge logs.
+FORMAT 12 has five steps for each roster version.
 """
 
 from __future__ import annotations
@@ -48,6 +49,7 @@ def read_rosters(
     read_twice = None
     while len(rosters) < layout.VERSIONS_MAX:
         version = len(rosters) + 1
+        # FORMAT 12, roster step 1: stops an oversized file, and a version without its signatures.
         files = {}
         for path in (RosterPath(version, is_note=False), RosterPath(version, is_note=True)):
             name = format_tree_path(path)
@@ -110,6 +112,7 @@ def _judge_roster(
     ``former`` has all agencies that earlier versions named.
     """
     name = f"roster/{len(rosters) + 1}"
+    # FORMAT 12, roster step 2: stops a whole ledger that somebody else has made under the same name.
     if not rosters and roster_hash(raw) != ledger_id:
         text = Sentence(
             "{name}.json belongs to ledger {ledger}, not to {ledger_id}",
@@ -118,12 +121,14 @@ def _judge_roster(
             ledger_id=ledger_id.hex(),
         )
         return violation("roster.ledger_id", text, file=f"{name}.json")
+    # FORMAT 12, roster step 3: stops JSON that two readers could understand differently.
     try:
         roster = parse_roster(raw)
     except Malformed as error:
         return violation(
             "roster.form", Sentence("{name}.json: {problem}", name=name, problem=error), file=f"{name}.json"
         )
+    # FORMAT 12, roster step 4: stops a version of a rival history, and the reuse of a former agency's id.
     try:
         if rosters:
             check_chain(rosters[-1], roster, former)
@@ -131,6 +136,7 @@ def _judge_roster(
         return violation(
             "roster.chain", Sentence("{name}.json: {problem}", name=name, problem=error), file=f"{name}.json"
         )
+    # FORMAT 12, roster step 5: stops a version that too few agencies have signed.
     try:
         if rosters:
             check_next(rosters[-1], roster, signatures)

@@ -9,7 +9,7 @@ from pathlib import Path
 from ledger import codec
 from ledger.entry import Entry, entry_of
 from ledger.errors import Conflict, Malformed, StoreError
-from ledger.governance.events import card_in
+from ledger.governance.public_records import card_in
 from ledger.origin import Origin, parse_origin
 from node.directory.own_cards import note_own_cards
 from pledger.base.files import PUBLIC_MODE, disk_errors, is_file, read_file, replace_file

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from ledger.entry import public_hash
-from ledger.governance.events import Card, format_governance
+from ledger.governance.public_records import Card, format_governance
 from pledger.base.files import disk_errors, is_file, make_folder, replace_files, sync_folders
 
 CARDS_DIRECTORY = "cards"

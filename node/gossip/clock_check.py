@@ -19,6 +19,7 @@ import math
 from collections.abc import Callable, Collection
 from datetime import UTC, datetime
 
+from ledger.days import EpochHour
 from ledger.errors import StoreError
 from ledger.governance.roster import quorum_of
 from ledger.sentence import Sentence, joined
@@ -63,11 +64,11 @@ class Clocks:
         offset = stamp_s - self._counter()
         self._passed[agency] = max(offset, self._passed.get(agency, offset))
 
-    def reason_to_wait(self, now_ms: int, agencies: Collection[str], own_hour: int) -> str | None:
+    def reason_to_wait(self, now_ms: int, agencies: Collection[str], own_hour: EpochHour) -> str | None:
         """Return the reason why this node's clock must be wrong, or None.
 
         ``agencies`` are all agencies of the newest roster version. ``own_hour`` is the hour of the last leaf
-        in the node's own log, since 1970.
+        in the node's own log.
         """
         if fault := clock_fault(now_ms // HOUR_MS, own_hour):
             return fault
@@ -89,7 +90,7 @@ class Clocks:
         """Remember ``now_ms`` as the last trusted time, because a second clock shows the same time."""
         self._confirmed = now_ms / 1000 - self._counter()
 
-    def confirmed_ms(self, now_ms: int, agencies: Collection[str], own_hour: int) -> int:
+    def confirmed_ms(self, now_ms: int, agencies: Collection[str], own_hour: EpochHour) -> int:
         """Return ``now_ms`` if another clock confirms this time.
 
         Otherwise return the last confirmed time plus the time since. The arguments are the same as for
@@ -134,8 +135,8 @@ class NodeClock(Clocks):
         self._own.gate.set_clock(fault, is_confirmed=is_confirmed)
         return now_ms
 
-    def hour(self) -> int:
-        """Return the hours since 1970 by this node's clock."""
+    def hour(self) -> EpochHour:
+        """Return the present hour by this node's clock."""
         return self.now_ms() // HOUR_MS
 
     def is_right(self, now_ms: int) -> bool:

@@ -15,15 +15,15 @@ from functools import partial
 from typing import Any, TypeVar
 
 from ledger.errors import LedgerError, MissingData, Refused, StoreError, VerificationError
+from ledger.log.chain import ChainState, reconcile_of
 from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, piece_file
 from ledger.log.leaf import check_version, parse_leaf
-from ledger.log.state import ChainState, reconcile_of
 from ledger.origin import Origin
-from node.replicas.forks import BranchClaim, ForkPoint
+from node.replicas.fork_detection import BranchClaim, ForkPoint
 from node.replicas.replica import Replica, fetch_opening, pull, pull_certified
 from node.replicas.replicas import Replicas
+from node.scheduler import RunInDbThread
 from node.store.logs import MAIN
-from node.turns import RunInDbThread
 from pledger.protocol.messages import Procedure, Unreachable
 from pledger.protocol.procedures import (
     FetchedTiles,

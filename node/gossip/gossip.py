@@ -9,6 +9,8 @@ everything that is pulled is verified. Agencies that fail or lie are asked less 
 
 The node also checks what others report about its own log. If another node has a checkpoint that this node
 does not know, this node was restored or copied, and becomes read-only.
+
+PROTOCOL 16 specifies the head list. It leaves open whom a node asks, and when.
 """
 
 from __future__ import annotations
@@ -183,8 +185,10 @@ class Gossip:
             ) from None
         if answer is None:
             return False
+        # PROTOCOL 16, head list: stops a node of another ledger from causing pulls here.
         if answer.ledger_id != self._rosters.ledger_id:
             raise VerificationError("{agency} belongs to another ledger", agency)
+        # PROTOCOL 16, head list: the merged rows must give the digest, or a missed change would go unnoticed.
         after = merge(before, answer)
         if after.digest == since:  # if nothing has changed, the right answer is 304, after a wait
             raise Malformed(
@@ -199,6 +203,7 @@ class Gossip:
         is_rival = version <= len(self._rosters) and roster_hash != self._rosters[version - 1].hash
         if is_rival and (before is None or before.roster != after.roster):
             await self._store_rival_roster(agency, version)
+        # PROTOCOL 16, head list: it proves nothing, so whatever it announces is fetched and judged.
         await self._follow_rosters(agency, after)
         await self._follow_rows(agency, [row for row in after.rows if row not in known_rows])
         return True

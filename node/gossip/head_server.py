@@ -6,7 +6,7 @@ import asyncio
 
 from node.gossip.heads import Heads
 from node.loops import wait_at_most
-from node.turns import RunInDbThread
+from node.scheduler import RunInDbThread
 from pledger.protocol.environment import Environment
 from pledger.protocol.heads import parse_query
 from pledger.protocol.messages import MSGPACK, Response

@@ -44,7 +44,7 @@ class Heads:
     def _head_rows(self) -> Iterator[HeadRow]:
         certified = self._stores.leaves.certified_sizes()
         cosigned = self._cosigned()
-        marks = self._replicas.forks.marks()
+        revisions = self._replicas.forks.revisions()
         for origin in self._replicas.logs():
             name = str(origin)
             shown = self._replicas.published.checkpoint(origin)
@@ -56,7 +56,7 @@ class Heads:
                 root=root,
                 certified_size=min(size, certified.get(name, 0)),
                 cosigned_size=cosigned.get(name, 0),
-                forks=marks.get(name, 0),
+                forks=revisions.get(name, 0),
             )
 
     def news(self, rows: Sequence[HeadRow]) -> list[HeadRow]:

@@ -21,8 +21,8 @@ from node.gossip.peer_client import PeerClient
 from node.gossip.peers import Peers
 from node.gossip.pull_schedule import Backoff, loop_time
 from node.own_log.own_log import OwnLog
+from node.scheduler import RunInDbThread
 from node.store.log_stores import LogStores
-from node.turns import RunInDbThread
 from pledger.base import jsonlog
 from pledger.base.failures import contained
 from pledger.protocol.environment import Environment

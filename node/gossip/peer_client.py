@@ -19,6 +19,7 @@ from node.gossip.pull_schedule import (
     retry_after_s,
 )
 from node.own_log.own_log import OwnLog
+from node.rate_limits import Rate, TokenBuckets
 from pledger.protocol.environment import Environment, drive
 from pledger.protocol.messages import OtherAnswer, Procedure, Request, Response, Unreachable
 from pledger.protocol.node_header import authenticated
@@ -27,6 +28,8 @@ from pledger.protocol.procedures import fetch_head_list
 
 PEER_PAUSE_MAX_S = 60.0
 """Longest pause for an agency that does not answer. The pause ends when the agency asks this node."""
+UNPROVEN_WAKES = Rate(per_second=0.2, burst=4.0)
+"""How often requests that only claim to come from an agency may end its pause."""
 Result = TypeVar("Result")
 
 
@@ -56,6 +59,7 @@ class PeerClient:
         """The pause of each agency that has failed."""
         self._silent: dict[str, bool] = {}
         """Whether an agency gave no answer at its last failure. False means a wrong answer."""
+        self._unproven_wakes = TokenBuckets(UNPROVEN_WAKES)
 
     async def drive(self, agency: str, procedure: Callable[[], Procedure[Result]]) -> Result:
         """Run a client procedure with an agency's node, and return the result.
@@ -105,6 +109,16 @@ class PeerClient:
         """End the pause of an agency that did not answer, because its node has just sent a request."""
         if self._silent.pop(agency, False):
             self.backoff.clear(agency)
+
+    def heard_of(self, agency: str) -> None:
+        """Allow one more attempt at an agency that did not answer, because a request claims to be its own.
+
+        The key of a new or rebuilt node is in its log, so its signature cannot be checked until it is asked.
+        """
+        now = loop_time()
+        is_paused = self._silent.get(agency) and self.backoff.due_at(agency) > now
+        if is_paused and not self._unproven_wakes.spend(agency, 1, now):
+            self.backoff.end_pause(agency)
 
     async def _sign_and_send(self, agency: str, url: str, request: Request) -> Response:
         signed = authenticated(

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ledger.errors import LedgerError
 from ledger.governance.authorization import SignedCard
-from ledger.governance.events import Card
+from ledger.governance.public_records import Card
 from node.directory.config import Config, is_url
 from node.directory.rosters import Rosters
 from node.own_log.own_log import OwnLog

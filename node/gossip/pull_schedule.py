@@ -74,6 +74,11 @@ class Backoff(Generic[Key]):
         """Forget the failures of ``key``: it has succeeded, or there is a reason to try again now."""
         self._failed.pop(key, None)
 
+    def end_pause(self, key: Key) -> None:
+        """Let ``key`` be tried now. Its failures still count, so another failure brings a long pause."""
+        if key in self._failed:
+            self._failed[key] = (self.failures(key), 0.0)
+
     def clear_all(self) -> None:
         """Forget all failures, so that everything may be tried again now."""
         self._failed.clear()

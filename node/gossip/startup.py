@@ -11,6 +11,7 @@ import contextlib
 import logging
 from collections.abc import Callable, Sequence
 
+from ledger.days import EpochHour
 from ledger.errors import LedgerError, VerificationError
 from ledger.sentence import Sentence
 from node.directory.config import Config
@@ -18,7 +19,7 @@ from node.gossip.clock_check import NodeClock
 from node.gossip.peer_client import PEER_PAUSE_MAX_S, PeerClient
 from node.gossip.peers import Peers
 from node.gossip.pull_schedule import jitter, loop_time
-from node.own_log.copies import check_no_copy
+from node.own_log.clone_probe import check_no_copy
 from node.own_log.gate import Cause
 from node.own_log.own_log import OwnLog
 from node.replicas.replica import fetch_opening
@@ -43,7 +44,7 @@ class StartupCheck:
         config: Config,
         own: OwnLog,
         replicas: Replicas,
-        start_log: Callable[[int], bool],
+        start_log: Callable[[EpochHour], bool],
         peers: Peers,
         *,
         process: str,

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 
 from ledger.crypto import SigningKey
 from ledger.errors import Conflict
-from ledger.governance.events import Card
+from ledger.governance.public_records import Card
 from node.own_log.sequencer import SequencerKeys
 from pledger.base.keyfile import SEALING, public_key_of, use_of
 

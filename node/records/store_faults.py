@@ -17,7 +17,8 @@ from node.directory.config import Config
 from node.own_log.gate import Action
 from node.records.store.stores import Stores
 from node.store import lease
-from node.store.database import Damaged
+from node.store.database import Damaged, Healable
+from node.store.status_files import REQUESTS
 from pledger.base import jsonlog, system
 from pledger.base.files import disk_errors
 
@@ -46,13 +47,14 @@ class StoreFaults:
         """The last failure of each action. An exception would keep records in memory."""
         self._ticks = 0
         self._logged_cause: str | None = None
-        self.has_met_damage = False
-        """Whether a request has failed on damaged data since the start."""
 
     def note_failure(self, action: Action, error: StoreError) -> None:
         """Remember that an append or a signed request has failed."""
+        if isinstance(error, Healable):  # it is noted where it was found, and concerns few requests
+            return
         self._errors[action] = self._obstacle_of(error)
-        self.has_met_damage |= isinstance(error, Damaged)
+        if isinstance(error, Damaged):
+            self._stores.scrub_state.note_damage(REQUESTS, error, is_healing=False)
         self._log()
 
     def note_success(self, action: Action) -> None:

@@ -14,11 +14,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from ledger.errors import VerificationError
 from ledger.governance.authorization import PlacedCard, SignedCard, cards_by_hash
 from ledger.governance.quorum import counting_cards, is_certified, transition_of, witness_verifier
-from ledger.log.state import ChainState
+from ledger.log.chain import ChainState
 from ledger.origin import Origin, parse_origin
 from ledger.tlog.checkpoint import Checkpoint, open_checkpoint, parse_checkpoint
 from ledger.tlog.cosignature import check_cosignature, cosignature_time
-from ledger.tlog.merkle import root_at
 from ledger.tlog.note import (
     KeyName,
     Note,
@@ -199,7 +198,7 @@ class Certification:
 
         All leaves up to the checkpoint's size must be stored.
         """
-        check_history(checkpoint, root_at(self._store.reader(checkpoint.origin), checkpoint.size))
+        check_history(checkpoint, self._store.checked_root(checkpoint.origin, checkpoint.size))
 
     def verifiers(self, text: str, state: ChainState | None = None) -> dict[KeyName, NoteVerifier]:
         """Return the witness keys that count for the checkpoint ``text``: only their cosignatures are stored.

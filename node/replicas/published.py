@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ledger.errors import Malformed, MissingData
-from ledger.governance.events import card_in
+from ledger.governance.public_records import card_in
 from ledger.log.layout import (
     WITNESSED_FILE,
     LogPath,

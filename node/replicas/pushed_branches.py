@@ -14,7 +14,7 @@ from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.merkle import prove_consistency, root_at
 from ledger.tlog.note import parse_note
 from ledger.tlog.tiles import ENTRY_BYTES_MAX
-from node.replicas.forks import ForkPoint
+from node.replicas.fork_detection import ForkPoint
 from node.replicas.replica import PulledLeaves
 from node.replicas.replicas import Replicas
 from node.store.log_state import StoredBranch

@@ -8,6 +8,9 @@ refused with an error.
 `ReplicaIndex` has a copy of each era of each other agency, and of the earlier eras of this node's own log.
 The first leaf of a later era names the part of the old log that the era continues. That part must be stored
 before the era's leaves can be checked.
+
+PROTOCOL 16 demands that a node judges whatever it fetches. The rules are those of FORMAT 11 for the leaves,
+FORMAT 4 for the checkpoint, and FORMAT 5 for the root.
 """
 
 from __future__ import annotations
@@ -19,9 +22,9 @@ from itertools import islice, zip_longest
 
 from ledger.errors import Malformed, MissingData, Refused, VerificationError, Violation
 from ledger.governance.roster import Roster
+from ledger.log.chain import ChainState, JudgedLeaf, Seen, extend, reconcile_of
 from ledger.log.layout import LogPath, format_tree_path, transition_file
 from ledger.log.leaf import check_version, later_version, parse_leaf
-from ledger.log.state import ChainState, JudgedLeaf, Seen, extend, reconcile_of
 from ledger.origin import ERAS_AHEAD_MAX, Origin
 from ledger.tlog.checkpoint import Checkpoint, check_no_extensions, open_checkpoint
 from ledger.tlog.merkle import check_consistency, leaf_hash, root_at
@@ -80,6 +83,7 @@ def pull(
     if fetched is None:
         return None
     note, claim = fetched
+    # FORMAT 4: stops a peer from causing a large download with a forged checkpoint.
     key = log_key_of(state)
     if key is not None:
         open_checkpoint(note, key)
@@ -195,12 +199,15 @@ class Replica:
         if pulled.start != self.state.size:
             return 0  # another pull has stored these leaves already
         self._check_versions(pulled)
+        # FORMAT 11: stops an invalid leaf from entering the log, even if the log's owner has signed it.
         state, leaves = self._extend(pulled)
         key = log_key_of(state)
         if key is None:
             raise MissingData("the first entry of {origin} has not been received yet", self.origin)
+        # FORMAT 4: stops a peer from passing off a checkpoint of its own as the owner's.
         checkpoint, note = open_checkpoint(pulled.note, key)
         check_no_extensions(checkpoint)
+        # FORMAT 5: stops leaves that the owner has not signed, and another history than the stored one.
         self._check_root(state, checkpoint, pulled.consistency)
         if leaves:
             self._store_leaves(leaves, checkpoint, keep_lines(note, key), in_transaction)
@@ -349,7 +356,7 @@ agency opens an era only in an emergency, and each era slows down every lookup i
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _CurrentLog:
-    """What the event loop needs of an agency's standing, because it cannot ask the database."""
+    """What the event loop needs of an agency's fork choice, because it cannot ask the database."""
 
     replica: Replica | None
     """The copy that ends where the log ends; None for the era that this node writes."""
@@ -389,7 +396,7 @@ class ReplicaIndex:
         for origin in eras if eras[:1] == [first] else [first, *eras]:
             if self.of(origin) is None and origin != own:
                 self.register(self.branch(origin))
-        self.follow_standing(agency)
+        self.follow_fork_choice(agency)
 
     def of(self, origin: Origin) -> Replica | None:
         """Return the local copy of the log with this agency and era, or None if there is none."""
@@ -421,28 +428,30 @@ class ReplicaIndex:
         """Return whether a roster has dropped an agency, and its log is stored up to the final head."""
         return agency in self._current and self._current[agency].is_gone
 
-    def follow_standing(self, agency: str) -> None:
+    def follow_fork_choice(self, agency: str) -> None:
         """Ask again which history is an agency's log, after a new era, branch, certificate or roster."""
-        standing = self._logs.standing(agency)
-        origin = Origin(self._ledger, agency, standing.end.era)
+        fork_choice = self._logs.fork_choice(agency)
+        origin = Origin(self._ledger, agency, fork_choice.end.era)
         replica = self.of(origin)
-        is_main = standing.log is None or (standing.log.reader.name == MAIN and not standing.is_at_final_head)
-        if replica is not None and not is_main and standing.state is not None:
-            replica = Replica(self._database, self._store, standing.state)
-        end = standing.limits.end
+        is_main = fork_choice.log is None or (
+            fork_choice.log.reader.name == MAIN and not fork_choice.is_at_final_head
+        )
+        if replica is not None and not is_main and fork_choice.state is not None:
+            replica = Replica(self._database, self._store, fork_choice.state)
+        end = fork_choice.limits.end
         self._current[agency] = _CurrentLog(
             replica=replica,
             void=frozenset(filter(self._logs.is_void, self._logs.eras(agency))),
             named_era=1 if end is None else end.next_era,
-            lacks_final_head=standing.lacks_final_head,
-            is_gone=standing.is_gone,
+            lacks_final_head=fork_choice.lacks_final_head,
+            is_gone=fork_choice.is_gone,
         )
 
     def note_change(self, origin: Origin, branch: str = MAIN) -> None:
-        """Follow new leaves or a new certificate of a branch. On the log itself they change no standing."""
+        """Follow new leaves or a new certificate of a branch. On the log itself they change no choice."""
         current = self._current[origin.agency]
         if branch != MAIN or self.of(origin) not in (None, current.replica) or current.lacks_final_head:
-            self.follow_standing(origin.agency)
+            self.follow_fork_choice(origin.agency)
 
     def is_within_era_limits(self, origin: Origin) -> bool:
         """Return whether a new era may be fetched without exceeding `ERAS_MAX` or `ERAS_AHEAD_MAX`.

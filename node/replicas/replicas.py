@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from ledger.errors import LaterLeaf, LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
+from ledger.log.chain import ChainState
 from ledger.log.leaf import Leaf
-from ledger.log.state import ChainState
 from ledger.origin import Head, Origin, Place, parse_origin, witness_key_name
 from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
@@ -18,7 +18,7 @@ from node.directory.rosters import Rosters, SignedRoster
 from node.own_log.gate import Cause
 from node.own_log.own_log import HeldByPeer, OwnLog
 from node.replicas.certification import Certification
-from node.replicas.forks import Forks
+from node.replicas.fork_detection import Forks
 from node.replicas.published import PublishedFiles
 from node.replicas.replica import NewestReplicas, PulledLeaves, Replica, ReplicaIndex
 from node.store import lease
@@ -230,7 +230,7 @@ class Replicas:
         self.index.use_rosters(self._rosters)
         if self._own_replica is not None:
             self._own_replica.use_rosters(self._rosters)
-        self.index.follow_standing(self._config.agency)
+        self.index.follow_fork_choice(self._config.agency)
         self._open_replicas()
         self.forks.forget_void()
 

@@ -6,36 +6,17 @@ ledger before the quorum is lost.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import Literal
-
 from ledger.days import hour_text
 from ledger.sentence import Sentence
 from node.service.node import Node
 from pledger.protocol.environment import HOUR_MS
+from pledger.protocol.status import FailingAgency, QuorumState
 
 SILENT_MS = 10 * 60_000
 """How long all requests to an agency must have failed. A reboot or an upgrade takes less."""
 STALE_HOURS = 3
 """Hours without an entry or a cosignature after which an agency counts as failing at once, also just after a
 start of this node. A working node writes and cosigns every hour."""
-
-
-@dataclass(frozen=True, slots=True)
-class FailingAgency:
-    """Another agency that does not cosign, and why."""
-
-    agency: str
-    kind: Literal["fork", "certificate", "silent", "not_cosigning"]
-    text: str
-
-
-@dataclass(frozen=True, slots=True)
-class QuorumState:
-    """The failing agencies, and how many more may fail; ``may_fail`` is negative if the quorum is lost."""
-
-    failing: tuple[FailingAgency, ...]
-    may_fail: int
 
 
 def quorum_state(node: Node, hour: int) -> QuorumState:
@@ -45,7 +26,7 @@ def quorum_state(node: Node, hour: int) -> QuorumState:
     """
     forked = {origin.agency for origin in node.replicas.forks.unrepaired()}
     found = (_failure_of(node, agency, hour, is_forked=agency in forked) for agency in node.rosters.others)
-    failing = tuple(filter(None, found))
+    failing = list(filter(None, found))
     roster = node.rosters[-1]
     down = len(failing) + (node.config.agency in roster.agencies and node.own.gate.stopped is not None)
     return QuorumState(failing, len(roster.agencies) - roster.quorum - down)

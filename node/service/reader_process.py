@@ -13,25 +13,25 @@ from dataclasses import replace
 from typing import NoReturn
 
 from ledger.errors import LedgerError
-from ledger.sentence import sentences_in
 from node.api import operations, routes
 from node.api.listen_address import bind, url_of
 from node.api.server import make_application, start_server
 from node.directory.rosters import Rosters
 from node.loops import every
 from node.rate_limits import Limits
+from node.scheduler import Scheduler
 from node.service.metrics import METRICS_PATH, answer_reader_metrics
 from node.service.process import open_machine, stop_on_signals
 from node.service.reader import ReaderNode
 from node.service.service import HOLD_S
 from node.store.database import NeedsNode
-from node.store.permit import LIFE_MS
-from node.turns import Turns
+from node.store.reader_heartbeat import LIFE_MS
 from pledger.base.version import VERSION
 from pledger.protocol.environment import Environment
 from pledger.protocol.messages import TEXT, Request, Response
 from pledger.protocol.node_name import NAME_HEADER, NodeName
 from pledger.protocol.signed_request import REQUESTS_PATH
+from pledger.protocol.status import ReaderState, ReaderStatus, status_value
 
 
 class _ReaderRoutes:
@@ -42,7 +42,7 @@ class _ReaderRoutes:
         self._env = env
         self._name = NodeName(reader.config.agency, Rosters(reader.config).ledger_id)
         self._limits = Limits()
-        self._turns = Turns(env)
+        self._turns = Scheduler(env)
         self._looked_s = env.elapsed_s()
 
     async def look(self) -> None:
@@ -77,14 +77,14 @@ class _ReaderRoutes:
         return self._reader.answer(body, self._env.now_ms(), self._turns.charge_to)
 
     def _status(self) -> Response:
-        value = {
-            "agency": self._name.agency,
-            "ledger_id": self._name.ledger_id.hex(),
-            "version": VERSION,
-            "is_sequencing": False,
-            "reader": {"problem": self._reader.problem},
-        }
-        return routes.status_response({**value, "sentences": sentences_in(value)})
+        status = ReaderStatus(
+            agency=self._name.agency,
+            ledger_id=self._name.ledger_id.hex(),
+            version=VERSION,
+            is_sequencing=False,
+            reader=ReaderState(problem=self._reader.problem),
+        )
+        return routes.status_response(status_value(status))
 
     def _metrics(self) -> Response:
         return answer_reader_metrics(self._reader.outcomes, is_ready=self._reader.problem is None)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ledger.days import EpochHour
 from ledger.log.leaf import Leaf
 from node.store.database import Database, Schema
 
@@ -41,7 +42,7 @@ class NewestEntries:
             [(author, *entry) for author, entry in sorted(newest.items())],
         )
 
-    def of(self, author: bytes) -> tuple[bytes, int] | None:
+    def of(self, author: bytes) -> tuple[bytes, EpochHour] | None:
         """Return id and received hour of the last entry that ``author`` signed, or None if there is none."""
         row = self._database.row("SELECT entry_id, hour FROM newest_entry WHERE author = ?", (author,))
         return None if row is None else (row[0], row[1])

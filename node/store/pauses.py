@@ -14,7 +14,7 @@ from ledger.governance.roster import Roster
 from ledger.origin import parse_origin
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import Checkpoint
-from node.store.notes import VoteNote, read_note
+from node.store.status_files import VoteNote, read_note
 
 VOTE_FILE = "votes/paused.note"
 """A `VoteNote`. The ballot cannot serve: it exists only once the vote is signed and posted."""

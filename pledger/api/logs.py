@@ -9,12 +9,12 @@ from pathlib import Path
 
 from ledger.days import start_of_hour
 from ledger.errors import Malformed, VerificationError
-from ledger.proofs.entry_name import format_place
+from ledger.origin import format_place
 from pledger.api.audit import named_trust
 from pledger.api.errors import check_given, public_errors
+from pledger.audit.addresses import open_source
+from pledger.audit.log_tail import LAST_DEFAULT, LogTail, TailReader, TailRow
 from pledger.base.files import disk_errors
-from pledger.dossier.addresses import open_source
-from pledger.dossier.log_tail import LAST_DEFAULT, LogTail, TailReader, TailRow
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

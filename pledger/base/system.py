@@ -25,7 +25,7 @@ import subprocess
 import sys
 import sysconfig
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import BinaryIO, TextIO, TypeAlias
 
@@ -38,6 +38,8 @@ PASSPHRASE_FILE_VARIABLE = "PLEDGER_PASSPHRASE_FILE"
 """Environment variables that contain a passphrase, and the path of a file with a passphrase."""
 HOME_VARIABLE = "PLEDGER_HOME"
 DEFAULT_HOME = "~/.pledger"
+SERVICE_HOME = "var/lib/pledger"
+"""The folder below a server's root in which ``pledger node install`` puts the agencies' directories."""
 
 if sys.platform == "win32":
     import msvcrt
@@ -87,6 +89,8 @@ _RUSSIAN = 0x19
 _PLAIN = re.compile(r"[\w=.:/\\+-]+")
 _QUOTE = re.compile("(['\u2018-\u201b])")
 """All characters that PowerShell reads as a single quote."""
+_ACTIVE_IN_DOUBLE_QUOTES = re.compile(r'["\u201c-\u201e`]|\$.|\\$')
+"""What PowerShell expands or reads as a double quote, and a last backslash, which would escape the quote."""
 _ERROR_NOT_READY = 21
 """The error of the Windows API for a drive with no disk in it."""
 _JOB_EXTENDED_LIMITS = 9
@@ -513,13 +517,23 @@ def stop_signals() -> list[signal.Signals]:
     return signals
 
 
-def as_typed(words: Sequence[str]) -> str:
-    """Return a command as people type it in the shell of this system; on Windows this is PowerShell."""
-    if sys.platform != "win32":
-        return shlex.join(words)
-    return " ".join(
-        word if _PLAIN.fullmatch(word) else "'" + _QUOTE.sub(r"\1\1", word) + "'" for word in words
-    )
+def as_typed(words: Iterable[object]) -> str:
+    """Return a command, or a part of it, as people type it in the shells of this system.
+
+    Every value in a printed command goes through this function. On POSIX it uses single quotes, because an
+    interactive bash expands ``!`` within double quotes.
+    """
+    texts = map(str, words)
+    return " ".join(map(_for_windows, texts)) if sys.platform == "win32" else shlex.join(texts)
+
+
+def _for_windows(word: str) -> str:
+    """Quote a word for both cmd and PowerShell; if no spelling suits both, for PowerShell."""
+    if _PLAIN.fullmatch(word):
+        return word
+    if _ACTIVE_IN_DOUBLE_QUOTES.search(word):
+        return "'" + _QUOTE.sub(r"\1\1", word) + "'"
+    return f'"{word}"'
 
 
 def is_of_another_user(end: End, other: End) -> bool:

@@ -10,6 +10,7 @@ import copy
 import datetime
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from decimal import Decimal
 from typing import Any, TypeAlias
 
 from ledger.schema.record_types import Kind, RecordSchema, is_written_by_staff
@@ -25,9 +26,10 @@ from pledger.drafts.rows import (
     draft_for_pupil,
     without_repetitions,
 )
+from pledger.drafts.values import value_of
 from pledger.errors import CellProblem
 
-Value: TypeAlias = str | int | datetime.date
+Value: TypeAlias = str | int | Decimal | datetime.date
 
 SOURCE = "API"
 """Used in place of a file name in labels, so that the office shows that the records came from the API."""
@@ -50,7 +52,7 @@ class Fact:
     """A key of `Workspace.kinds`."""
     fields: Mapping[str, Value]
     """The values, in the types that the kind's schema requires. A date is a `datetime.date`, or its ISO text.
-    """
+    A decimal is a ``Decimal``, an int, or a text with a point or a comma, but never a float."""
     confirmed: Collection[str] = field(default=(), kw_only=True)
     """Codes of the warnings that a person has checked and overridden, such as ``line.surname``."""
 
@@ -106,15 +108,17 @@ def draft_facts(
     return sorted(drafts, key=lambda draft: draft.row or 0), problems
 
 
-def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str, str]]:
-    """Convert values to the types that records store.
+def exact_values(fields: Mapping[str, object], kind: Kind) -> tuple[dict[str, Any], dict[str, str]]:
+    """Convert values to the types that records of a kind store.
 
     Also return an error for each value of an unsupported type.
     """
     values = dict[str, Any]()
     faults = dict[str, str]()
     for name, value in fields.items():
-        if type(value) is str or type(value) is int:
+        if name in kind.decimals and type(value) in (str, int, Decimal):
+            values[name], _ = value_of(str(value), kind.schema["properties"][name])
+        elif type(value) is str or type(value) is int:
             values[name] = value
         elif isinstance(value, str):  # such as a member of a StrEnum
             values[name] = str.__str__(value)
@@ -144,7 +148,7 @@ def _content_of(
 
     Results are cached in ``seen``, because most facts repeat.
     """
-    values, faults = exact_values(fact.fields)
+    values, faults = exact_values(fact.fields, kind)
     school = writer.school_of(fact.pupil)
     key = kind.name, school, *values.items(), *faults.items()
     content = seen.get(key)

@@ -70,7 +70,7 @@ class HeadRow:
         return [self.agency, self.era, self.size, self.root, *sizes]
 
     @property
-    def fork_mark(self) -> int:
+    def fork_revision(self) -> int:
         """A number that changes when the node learns of a fork or cosigns more; 0 if the log has no fork."""
         return self.forks and (self.forks << 64 | self.cosigned_size)
 

@@ -11,7 +11,7 @@ name is not signed. It exposes a wrongly forwarded port, but not a liar who cont
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 
 from ledger.errors import Malformed
 from ledger.json_reader import parse_json
@@ -25,9 +25,13 @@ from pledger.protocol.messages import (
     Response,
     Unreachable,
     check_sender,
+    fetch_json,
 )
 
 NAME_HEADER = "Pledger-Agency"
+STATUS_PATH = "/v1/status"
+STANDBY = "standby"
+"""The ``cause`` in the status of a standby."""
 _NAME = re.compile(r"([a-z0-9.-]{1,60}) ([0-9a-f]{64})")
 
 
@@ -103,16 +107,38 @@ class NameCheck:
         return response
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Identity:
+    """The members of a status that say who answers. A member that is missing, or is no text, is None."""
+
+    agency: str | None = None
+    ledger_id: str | None = None
+    process: str | None = None
+    cause: str | None = None
+    sealing_key: str | None = None
+
+
+def identity_in(status: object) -> Identity:
+    """Return what any JSON value says about its sender, who may be a stranger or run any release."""
+    members = status if isinstance(status, dict) else {}
+    named = {field.name: members.get(field.name) for field in fields(Identity)}
+    return Identity(**{name: value for name, value in named.items() if isinstance(value, str)})
+
+
+def fetch_identity() -> Procedure[Identity]:
+    """Ask who answers at an address; raise `Malformed` only if the answer is no JSON object."""
+    return identity_in((yield from fetch_json(STATUS_PATH)))
+
+
 def fetch_name() -> Procedure[NodeName | None]:
     """Ask a node or a standby for its name; return None if the server gives none."""
     try:
-        response = yield Request(method="GET", path="/v1/status", media_type=JSON)
-        status = parse_json(response.body, "/v1/status")
+        response = yield Request(method="GET", path=STATUS_PATH, media_type=JSON)
+        found = identity_in(parse_json(response.body, STATUS_PATH))
     except (OtherAnswer, Malformed):
         return None  # a plain web server
-    match status:
-        case {"agency": str(agency), "ledger_id": str(ledger_id)}:
-            return _parse_name(f"{agency} {ledger_id}")
+    if found.agency and found.ledger_id:
+        return _parse_name(f"{found.agency} {found.ledger_id}")
     return name_in(response)
 
 

@@ -10,13 +10,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from hashlib import sha256
-from typing import Any
 
 from ledger import codec
 from ledger.codec import typed
 from ledger.errors import Malformed, VerificationError
 from ledger.excerpt.form import Excerpt, Question, format_message, parse_excerpt
-from ledger.json_reader import parse_json
 from ledger.log import layout
 from ledger.log.layout import LogPath, format_tree_path
 from ledger.log.leaf import Leaf, parse_leaf
@@ -28,7 +26,15 @@ from ledger.tlog.proof import TlogProof, check_proof, parse_proof
 from ledger.tlog.tiles import TILE_WIDTH, Tile, decode_bundle, split_tile
 from pledger.protocol.entries import ENTRIES_PATH
 from pledger.protocol.heads import HEAD_LIST_BYTES_MAX, HEADS_PATH, HeadList, decode_head_list
-from pledger.protocol.messages import JSON, MSGPACK, PROBLEM_BYTES_MAX, TEXT, Procedure, Request, check_answer
+from pledger.protocol.messages import (
+    MSGPACK,
+    PROBLEM_BYTES_MAX,
+    TEXT,
+    Procedure,
+    Request,
+    check_answer,
+    fetch_json,
+)
 
 EXCERPT_PATH = "/v1/excerpt"
 BRANCHES_PATH = "/v1/branches"
@@ -148,16 +154,6 @@ def fetch_cards() -> Procedure[tuple[bytes, bool]]:
 def post_card(card_entries: bytes) -> Procedure[None]:
     """Send a node the card with an agency's new address."""
     check_answer((yield Request(method="POST", path=CARD_PATH, body=card_entries, media_type=TEXT)))
-
-
-def fetch_json(path: str) -> Procedure[dict[str, Any]]:
-    """Return the JSON object at ``path``, such as ``/v1/status``; raise `Malformed` for any other answer."""
-    response = yield Request(method="GET", path=path, media_type=JSON)
-    check_answer(response)
-    value = parse_json(response.body, path)
-    if not isinstance(value, dict):
-        raise Malformed("{path} is not a JSON object", path)
-    return value
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -97,13 +97,13 @@ def outcome_of(data: bytes, file: str, encoding: str) -> bytes:
 
 def _read(data: bytes, file: str, encoding: str) -> tuple[list[Sheet], str]:
     """Return the sheets of a file, and a remark about its encoding. Libraries are loaded when needed."""
-    for mark, what in _FOREIGN:
-        if data.startswith(mark):
+    for magic, what in _FOREIGN:
+        if data.startswith(magic):
             raise _foreign_error(file, what)
     if data.startswith(_ARCHIVE):
         return _read_archive(zipfile.ZipFile(io.BytesIO(data)), file), ""
     if data.startswith(_OLD_WORKBOOKS):
-        from pledger.sheets.old_workbook import read_xls
+        from pledger.sheets.xls import read_xls
 
         return list(read_xls(data)), ""
     decoded = decode(data, file, encoding)

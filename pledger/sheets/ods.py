@@ -81,8 +81,16 @@ def _shown(cell: Element, struck: Set[str]) -> Shown:
         return whole, "struck"
     text = cell.get(f"{_OFFICE}date-value", "").partition("T")[0] or text or cell.get(f"{_OFFICE}value", "")
     if cell.get(f"{_TABLE}formula") is None:
-        return text, ""
+        return text, "rounded" if _is_rounded(text, cell.get(f"{_OFFICE}value", "")) else ""
     return text, "error" if text.startswith(("#", "Err:")) else "formula"
+
+
+def _is_rounded(text: str, stored: str) -> bool:
+    """Return whether a cell shows another number than it stores."""
+    try:
+        return f"{float(text.replace(',', '.')):.15g}" != f"{float(stored):.15g}"
+    except ValueError:
+        return False
 
 
 def _text_of(element: Element, struck: Set[str]) -> str:

@@ -13,10 +13,12 @@ from typing import Literal, TypeAlias
 from ledger.caches import erasable_cache
 from pledger.drafts.cells import CELL_CHARS_MAX, clean
 
-Oddity: TypeAlias = Literal["", "struck", "formula", "no_result", "error", "time", "long_number", "quote"]
+Oddity: TypeAlias = Literal[
+    "", "struck", "formula", "no_result", "error", "time", "long_number", "rounded", "quote"
+]
 """A property of a cell that its text does not show: struck out, a formula's stored result, a formula without
-a stored result, an error such as ``#N/A``, a time, a number that has lost digits, or an unclosed quotation
-mark."""
+a stored result, an error such as ``#N/A``, a time, a number that has lost digits, a typed number that is
+shown rounded, or an unclosed quotation mark."""
 Shown: TypeAlias = tuple[str, Oddity]
 
 FIRST_DAYS = (datetime.date(1899, 12, 30), datetime.date(1904, 1, 1))
@@ -122,6 +124,12 @@ def shown_number(number: float, code: str, first_day: datetime.date) -> Shown:
     digits = _DIGITS.fullmatch(form)
     if not form or digits is None:
         return general, ""
+    text, oddity = _with_digits(general, digits)
+    return (literal + text if section.startswith(('"', "\\")) else text + literal), oddity
+
+
+def _with_digits(general: str, digits: re.Match[str]) -> Shown:
+    """Return a number with the digits that its format asks for."""
     whole = digits[1] or ""
     decimals = digits[2] or ""
     percent = digits[3]
@@ -130,4 +138,4 @@ def shown_number(number: float, code: str, first_day: datetime.date) -> Shown:
     before, _, after = f"{rounded:f}".partition(".")
     after = after.rstrip("0").ljust(decimals.count("0"), "0")
     text = f"{before.zfill(whole.count('0'))}.{after}".rstrip(".") + percent
-    return (literal + text if section.startswith(('"', "\\")) else text + literal), ""
+    return text, "" if rounded == exact else "rounded"

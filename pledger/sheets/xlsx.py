@@ -161,7 +161,7 @@ class Workbook:
         text, oddity = shown
         if is_struck:
             return text, "struck"
-        return text, oddity or ("formula" if "f" in parts else "")
+        return text, "formula" if "f" in parts and oddity in ("", "rounded") else oddity
 
 
 def _text_of(item: Element) -> Shown:

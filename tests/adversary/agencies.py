@@ -9,7 +9,7 @@ from typing import Protocol
 from ledger.excerpt.form import Question
 from ledger.forks.branches import BranchReader
 from ledger.forks.final_head import VoterFacts
-from ledger.forks.standing import Standing
+from ledger.forks.fork_choice import ForkChoice
 from ledger.governance.authorization import PlacedGrant
 from ledger.governance.roster import Roster
 from pledger.protocol.submission import Submission
@@ -99,5 +99,5 @@ class Agencies(Protocol):
     def key_file(self, name: str) -> bytes:
         """Return the card entries that a node gives to staff."""
 
-    def standing(self, name: str, agency: str) -> Standing[BranchReader]:
+    def fork_choice(self, name: str, agency: str) -> ForkChoice[BranchReader]:
         """Return what counts in a log, in the opinion of the node ``name``."""

@@ -10,20 +10,20 @@ from types import CodeType
 from unittest.mock import patch
 
 GROUPS: Mapping[str, Mapping[str, int]] = {
-    "cards": {"ledger.governance.events.CARDS_MAX": 4},
+    "cards": {"ledger.governance.public_records.CARDS_MAX": 4},
     "lists": {
-        "ledger.governance.events.HEADS_MAX": 2,
+        "ledger.governance.public_records.HEADS_MAX": 2,
         "ledger.governance.authorization.GRANTS_OF_KEY_MAX": 2,
         "ledger.governance.quorum.OPENINGS_MAX": 2,
         "ledger.forks.evidence.EVIDENCE_OF_ERA_MAX": 2,
         "ledger.log.layout.PIECES_MAX": 2,
         "ledger.origin.ERAS_AHEAD_MAX": 2,
-        "ledger.verify.forks.CLOSED_TIMES_MAX": 2,
+        "ledger.verify.fork_report.CLOSED_TIMES_MAX": 2,
         "ledger.entry.RECORDS_PUBLIC_MAX": 4,
     },
     "room": {
-        "node.replicas.forks.BRANCHES_MAX": 2,
-        "node.replicas.forks.NAMED_BY_OWNER_MAX": 3,
+        "node.replicas.fork_detection.BRANCHES_MAX": 2,
+        "node.replicas.fork_detection.NAMED_BY_OWNER_MAX": 3,
         "node.replicas.replica.ERAS_MAX": 3,
     },
     "listed": {"pledger.protocol.procedures.BRANCHES_LISTED_MAX": 4},

@@ -16,7 +16,7 @@ from ledger.errors import Conflict, MissingData, VerificationError
 from ledger.forks.final_head import check_end, propose_end, states_cut_off
 from ledger.forks.reasons import KEY_STOLEN, ROOT_CHANGED
 from ledger.governance.authorization import PlacedGrant
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.governance.roster import LogEnd, quorum_of
 from ledger.origin import ERA_MAX
 from node.admin.repair.eras import FORK
@@ -168,7 +168,7 @@ class Game:
     def steal(self) -> None:
         """Take the newest root key too, and after a repair all other new keys."""
         if self._is_repaired:
-            self.liar.steal(self.truth.state(LIAR, self.agencies.standing(LIAR, LIAR).end))
+            self.liar.steal(self.truth.state(LIAR, self.agencies.fork_choice(LIAR, LIAR).end))
             if not self._owner_runs:
                 self.agencies.stop(LIAR)
         elif LIAR in self._members:
@@ -220,7 +220,7 @@ class Game:
         """Give the auditor only the opening of an honest log, and its newest checkpoint as unexplained."""
         files = self._dossier()
         if note := files.get("log/a/1/checkpoint"):
-            opening = self.truth.state("a", self.agencies.standing(self._honest[0], "a").end).path[:1]
+            opening = self.truth.state("a", self.agencies.fork_choice(self._honest[0], "a").end).path[:1]
             files = self._with_lies(trees.without(files, "log/a/"), opening)
             self.laws.check_handed_over(files | {"log/a/1/unexplained/0": note}, "")
 
@@ -381,16 +381,16 @@ class Game:
 
     def _propose_end(self, name: str, agency: str, *cut: int) -> LogEnd:
         facts = self.agencies.voter_facts(name, agency)
-        return propose_end(self.agencies.standing(name, agency), facts, *cut)
+        return propose_end(self.agencies.fork_choice(name, agency), facts, *cut)
 
     def _accepts_end(self, name: str, agency: str, end: LogEnd, *, may_cut: bool) -> bool:
-        standing = self.agencies.standing(name, agency)
+        fork_choice = self.agencies.fork_choice(name, agency)
         facts = self.agencies.voter_facts(name, agency)
         try:
-            check_end(standing, facts, end)
+            check_end(fork_choice, facts, end)
         except (MissingData, VerificationError):
             return False
-        return may_cut or not states_cut_off(standing, facts, end.head)
+        return may_cut or not states_cut_off(fork_choice, facts, end.head)
 
     def _post(self, submission: Submission) -> bool:
         """Return whether the owner's node takes an entry. The log is public, so the liar can build on it."""
@@ -407,7 +407,7 @@ class Game:
         """Do what docs/guides/ERAS.md tells an operator who knows which of his keys were stolen."""
         if LIAR not in self.agencies.running:
             self._rebuild(LIAR)
-            self.laws.note_lost_disk(self.agencies.standing(LIAR, LIAR).branches)
+            self.laws.note_lost_disk(self.agencies.fork_choice(LIAR, LIAR).branches)
         reason = KEY_STOLEN if self.liar.has_robbed_server else ROOT_CHANGED
         revoke = [self.truth.public_key(LIAR, "clerk")] if "clerk" in self.liar.keys else []
         report = self._open_era(reason, revoke)

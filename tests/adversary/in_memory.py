@@ -1,6 +1,6 @@
 """Honest agencies without databases or a network, which decide by the product's pure rules.
 
-Real: leaf rules, standing, the witness's rule, quorums, pins, final heads and their trial, the plan of a
+Real: leaf rules, fork choice, the witness's rule, quorums, pins, final heads and their trial, the plan of a
 repair, and what a new root key inherits.
 Imitated: what a node stores and serves, how it collects the facts for those rules, and its new keys.
 """
@@ -20,16 +20,16 @@ from ledger.excerpt.cut import cut_excerpt
 from ledger.excerpt.form import Question, format_message
 from ledger.forks import final_head, repair
 from ledger.forks.branches import Branches
-from ledger.forks.new_root import Confirmed, Inheritance, foreign_eras, is_root_new
+from ledger.forks.fork_choice import ForkChoice, ProvenBranch, fork_choice_of, limits_of
+from ledger.forks.new_root import ConfirmedKeys, Inheritance, foreign_eras, is_root_new
 from ledger.forks.reasons import KEY_STOLEN
-from ledger.forks.standing import ProvenBranch, Standing, limits_of, standing_of
 from ledger.forks.witness_rule import HOURS_AHEAD_MAX, LogFacts, timely_size, why_not_cosign
 from ledger.governance.authorization import SignedCard, valid_grants
-from ledger.governance.events import Card, Revoke
+from ledger.governance.public_records import Card, Revoke
 from ledger.governance.quorum import format_card_entries
 from ledger.governance.roster import Roster
+from ledger.log.chain import ChainState, Seen
 from ledger.log.layout import PieceKind
-from ledger.log.state import ChainState, Seen
 from ledger.origin import ERAS_AHEAD_MAX, Head, Origin
 from ledger.tlog.note import Note, parse_note
 from node.admin.membership.next_opening import _Trial
@@ -100,9 +100,9 @@ class MemoryNode:
         """Whether a vote has ended this node's era, or somebody else has written in it or after it."""
         if self.name != LIAR:
             return False
-        standing = self.standing(self.name)
-        rivals = (branch.reader for branch in standing.live if branch.head.era >= self.own.era)
-        return standing.limits.has_ended(self.own.era) or not all(map(self.own.continues, rivals))
+        fork_choice = self.fork_choice(self.name)
+        rivals = (branch.reader for branch in fork_choice.live if branch.head.era >= self.own.era)
+        return fork_choice.limits.has_ended(self.own.era) or not all(map(self.own.continues, rivals))
 
     def accept(self, entry: Entry) -> bool:
         """Append a valid entry, unless it is a card with keys that this node lacks."""
@@ -115,7 +115,7 @@ class MemoryNode:
         self.write(self._truth.write(self.own, entry))
         return True
 
-    def standing(self, agency: str) -> Standing[State]:
+    def fork_choice(self, agency: str) -> ForkChoice[State]:
         """Order the branches as a node does: each era's main branch first, and the others by name."""
         held = self.branches.get(agency, ())
         main = {branch.era: branch for branch in reversed(held)}
@@ -123,7 +123,7 @@ class MemoryNode:
             held, key=lambda branch: b"" if branch is main[branch.era] else branch.log.state.head
         )
         proven = [self._proven(branch) for branch in ordered]
-        return standing_of(limits_of(self._truth.rosters, agency), proven)
+        return fork_choice_of(limits_of(self._truth.rosters, agency), proven)
 
     def _proven(self, branch: State) -> ProvenBranch[State]:
         certified = [state for state in self.known.certified(branch, self.cards) if state.era == branch.era]
@@ -160,7 +160,7 @@ class MemoryNode:
         held = self.branches[agency]
         if agency != LIAR and len(held) == 1:
             return held[0]
-        return self._truth.state(agency, self.standing(agency).end)
+        return self._truth.state(agency, self.fork_choice(agency).end)
 
     def pin(self) -> None:
         """Adopt the newest roster and the newest cards."""
@@ -171,9 +171,9 @@ class MemoryNode:
             self.write(self._truth.write(self.own, entry))
 
     def append_late_entries(self) -> None:
-        standing = self.standing(self.name)
+        fork_choice = self.fork_choice(self.name)
         for branch in list(self.branches[self.name]):
-            if standing.status_of(branch, Branches(())) == "late":
+            if fork_choice.status_of(branch, Branches(())) == "late":
                 in_log = self.own.log.entry_ids().__contains__
                 late = repair.late_entries(branch.log.leaves, self.own.log.state, in_log, lambda _: False)
                 for entry in late.values():
@@ -202,12 +202,12 @@ class MemoryNode:
 
     def _may_cosign(self, state: State) -> bool:
         agency = state.agency
-        standing = self.standing(agency)
+        fork_choice = self.fork_choice(agency)
         facts = LogFacts(
             witness=self.name,
-            standing=standing,
+            fork_choice=fork_choice,
             state=state.log.state,
-            is_forked=sum(branch.head.era == state.era for branch in standing.live) > 1,
+            is_forked=sum(branch.head.era == state.era for branch in fork_choice.live) > 1,
             is_valid=lambda head: self._truth.state(agency, head).is_valid,
             cards=self.cards,
             cosigned=[own.head for own in self._cosigned[agency]],
@@ -236,27 +236,27 @@ class MemoryNode:
         )
 
     def open_era(self, reason: str, revoke: Sequence[bytes]) -> RepairReport:
-        """Plan and open an era, as `node.admin.repair.eras` and `node.reconcile.repair.plan` do."""
-        standing = self.standing(self.name)
-        facts = self._branch_facts(standing)
-        era = facts.final_head.next_era if facts.final_head else standing.last_era + 1
-        branches = standing.branches.before(era)
+        """Plan and open an era, as `node.admin.repair.eras` and `node.reconcile.new_era.plan` do."""
+        fork_choice = self.fork_choice(self.name)
+        facts = self._branch_facts(fork_choice)
+        era = facts.final_head.next_era if facts.final_head else fork_choice.last_era + 1
+        branches = fork_choice.branches.before(era)
         own = self.own or self.branches[self.name][0].at(1)
         if reason == KEY_STOLEN:
             facts = replace(facts, trusted=own.head)
-        head = repair.before_unknown_pins(repair.choose_kept(branches, facts), standing, self.cards)
+        head = repair.before_unknown_pins(repair.choose_kept(branches, facts), fork_choice, self.cards)
         kept = self._truth.state(self.name, head)
         log = kept.next_era(era)
         terms = self._terms(kept, era, reason, revoke)
         foreign: Collection[int] = ()
         if is_root_new(kept.authority, terms.root_key):
             keys = set(kept.authority.uses) - self._truth.false_keys
-            confirmed = Confirmed(urls=(log.url,), log_keys=keys, system_keys=keys, own_registrars=keys)
+            confirmed = ConfirmedKeys(urls=(log.url,), log_keys=keys, system_keys=keys, own_registrars=keys)
             terms = Inheritance(kept.authority, confirmed).restrict(terms)
             foreign = foreign_eras(kept.authority, confirmed)
         closes = repair.choose_closes(branches, kept.head, [state.head for state in own.eras()], foreign)
         plan = repair.plan_opening(log.state, branches, closes, terms, log.before.__contains__)
-        if lost := plan.lost_revokes(standing):
+        if lost := plan.lost_revokes(fork_choice):
             terms = replace(terms, revokes=(*terms.revokes, *lost))
             plan = repair.plan_opening(log.state, branches, closes, terms, log.before.__contains__)
         root = self._truth.key_name(terms.root_key)
@@ -268,7 +268,7 @@ class MemoryNode:
         after = self.own.authority
         return RepairReport(
             rejected=[entry.entry_id for entry in plan.lists.rejected],
-            unclosed=len(set(repair.branches_to_close(standing.branches, kept.head)) - set(closes)),
+            unclosed=len(set(repair.branches_to_close(fork_choice.branches, kept.head)) - set(closes)),
             grants=[placed for key in kept.authority.grants for placed in valid_grants(after, key)],
         )
 
@@ -294,14 +294,16 @@ class MemoryNode:
         single = {f"{use}_key": new_key(use) for use in ("log", "witness", "node", "sealing")}
         return replace(card, system_keys=(new_key("system"), *card.system_keys), **single)
 
-    def _branch_facts(self, standing: Standing[State]) -> repair.BranchFacts:
+    def _branch_facts(self, fork_choice: ForkChoice[State]) -> repair.BranchFacts:
         held = self.branches[self.name]
-        limits = standing.limits
+        limits = fork_choice.limits
         cosigned = self._cosigned_by_all(self.name)
         cosigned.pop(self.name, None)
-        ended = (branch for branch in held if standing.is_void(branch.head) or limits.has_ended(branch.era))
+        ended = (
+            branch for branch in held if fork_choice.is_void(branch.head) or limits.has_ended(branch.era)
+        )
         return repair.BranchFacts(
-            certified=[*standing.certified, *limits.heads[-1:]],
+            certified=[*fork_choice.certified, *limits.heads[-1:]],
             last_cosigned={
                 name: max(heads, key=lambda head: (head.era, head.size, head.root))
                 for name, heads in cosigned.items()
@@ -309,7 +311,7 @@ class MemoryNode:
             sound={branch.head: timely_size(branch, branch.valid_size, HOUR) for branch in held}
             | {branch.head: 0 for branch in ended},
             signed={branch.head: range(1, branch.head.size) for branch in held},
-            final_head=limits.end if limits.has_ended(standing.last_era) else None,
+            final_head=limits.end if limits.has_ended(fork_choice.last_era) else None,
         )
 
 
@@ -455,5 +457,5 @@ class InMemory:
             entries.append(next(state.entry for state in log.path if state.card == log.card))
         return format_card_entries(entries)
 
-    def standing(self, name: str, agency: str) -> Standing[State]:
-        return self._nodes[name].standing(agency)
+    def fork_choice(self, name: str, agency: str) -> ForkChoice[State]:
+        return self._nodes[name].fork_choice(agency)

@@ -1,7 +1,7 @@
 """The oracle: the seven laws of docs/reference/FORMAT.md, section 12.
 
 From the verifier it takes only which branches some files prove, and how far each is cosigned. What should
-count follows from `truth`. The product's `Standing` is the thing that is judged, and never the judge.
+count follows from `truth`. The product's `ForkChoice` is the thing that is judged, and never the judge.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from ledger.governance.authorization import valid_grants, void_span
 from ledger.governance.quorum import parse_card_entries
 from ledger.origin import Place, parse_origin
 from ledger.tlog.tiles import decode_bundle, encode_bundle
+from ledger.verify.earlier_copy import compare_with_earlier, states_of
 from ledger.verify.findings import findings_of
 from ledger.verify.ledger import Audit, audit, quiet
 from ledger.verify.report import Level, LogProblem
-from ledger.verify.since import compare_with_earlier, states_of
 from ledger.verify.trust import TrustedSource, trust_in
-from pledger.dossier import archive
-from pledger.dossier.publishing import publish
-from pledger.dossier.sources import branches_in
+from pledger.audit import archive
+from pledger.audit.mirror import publish
+from pledger.audit.sources import branches_in
 from tests.adversary import trees
 from tests.adversary.agencies import Agencies
 from tests.adversary.truth import LIAR, Breach, State, Truth
@@ -99,7 +99,7 @@ class Dossier:
     @cached_property
     def end(self) -> State:
         """Where the verifier says that the liar's log ends."""
-        return self._truth.state(LIAR, self.verifiers[LIAR].standing.end)
+        return self._truth.state(LIAR, self.verifiers[LIAR].fork_choice.end)
 
     @cached_property
     def faults(self) -> list[LogProblem]:
@@ -199,11 +199,11 @@ class Laws:
                 is_honest = problem.agency != LIAR and problem.agency in agencies.running
                 require(not is_honest, f"4 fair: {problem.code} on an honest log", dossier)
             for agency, verifier in dossier.verifiers.items():
-                ours = agencies.standing(name, agency)
+                ours = agencies.fork_choice(name, agency)
                 # The order of arrival may choose between the sides of an open fork.
-                is_other_side = ours.end in (side.head for side in verifier.standing.open_branches())
+                is_other_side = ours.end in (side.head for side in verifier.fork_choice.open_branches())
                 for answer in ("certified", "settled_era", *([] if is_other_side else ["end"])):
-                    is_same = getattr(ours, answer) == getattr(verifier.standing, answer)
+                    is_same = getattr(ours, answer) == getattr(verifier.fork_choice, answer)
                     detail = f"{name} about {agency}: {getattr(ours, answer)}\n{dossier}"
                     require(is_same, f"6 agreed: node and verifier differ in `{answer}`", detail)
             parse_card_entries(agencies.key_file(name), self._truth.world.roster, self._truth.world.ledger_id)

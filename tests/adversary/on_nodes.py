@@ -21,16 +21,16 @@ from unittest.mock import patch
 
 from ledger.excerpt.form import Question, format_message
 from ledger.forks.final_head import VoterFacts
-from ledger.forks.standing import Standing
+from ledger.forks.fork_choice import ForkChoice
 from ledger.governance.roster import Roster
-from ledger.log.state import head_of
+from ledger.log.chain import head_of
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.merkle import prove_consistency
 from ledger.tlog.note import parse_note
 from node.admin.folder import keys
 from node.admin.membership.log_ends import voter_facts
 from node.admin.membership.next_opening import try_next_openings
-from node.admin.reach.copies import CopyCheck
+from node.admin.reach.clone_check import CopyCheck
 from node.admin.repair.diagnosis import complete_decision
 from node.admin.repair.eras import (
     EraDecision,
@@ -46,7 +46,7 @@ from node.directory.rosters import save_roster
 from node.gossip.cosigning import format_add_checkpoint
 from node.gossip.pull_schedule import PAUSE_MAX_S
 from node.replicas.excerpts import Excerpts
-from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
+from node.service.file_inventory import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from node.service.node import Node
 from node.service.status import routes_of
 from node.service.upgrade import SCHEMAS
@@ -55,9 +55,9 @@ from node.store.log_state import StoredBranch
 from node.store.sqlite import SqliteDatabase
 from node.witness.pinning import wanted_adopt
 from node.witness.witness import ADD_CHECKPOINT_PATH
+from pledger.audit import archive
+from pledger.audit.sources import HttpSource
 from pledger.base import failures, keyfile
-from pledger.dossier import archive
-from pledger.dossier.sources import HttpSource
 from pledger.protocol.heads import HEADS_PATH, HeadRow
 from pledger.protocol.messages import MSGPACK, Procedure, Request, Response
 from pledger.protocol.submission import Submission, format_submission
@@ -290,8 +290,8 @@ class OnNodes:
         return all(map(self._is_agreed, self._truth.world.logs))
 
     def _is_agreed(self, agency: str) -> bool:
-        standings = (self.standing(name, agency) for name in self.running)
-        return len(set(map(_what_matters, standings))) <= 1
+        fork_choices = (self.fork_choice(name, agency) for name in self.running)
+        return len(set(map(_what_matters, fork_choices))) <= 1
 
     def _record_own_logs(self) -> None:
         """Tell the truth what the honest nodes have signed."""
@@ -353,8 +353,8 @@ class OnNodes:
     def key_file(self, name: str) -> bytes:
         return self._node(name).replicas.card_entries()
 
-    def standing(self, name: str, agency: str) -> Standing[StoredBranch]:
-        return self._node(name).stores.histories.standing(agency)
+    def fork_choice(self, name: str, agency: str) -> ForkChoice[StoredBranch]:
+        return self._node(name).stores.histories.fork_choice(agency)
 
     def _node(self, name: str) -> Node:
         return self._net.peers[name].node
@@ -364,10 +364,10 @@ class OnNodes:
         return [peer.node for peer in self._net.peers.values()]
 
 
-def _what_matters(standing: Standing[StoredBranch]) -> Hashable:
+def _what_matters(fork_choice: ForkChoice[StoredBranch]) -> Hashable:
     """Return the ends of a log and of its open forks, and its newest certified state."""
-    ends = {standing.end, *(branch.head for branch in standing.open_branches())}
-    return frozenset(ends), () if standing.is_gone else tuple(standing.certified[-1:])
+    ends = {fork_choice.end, *(branch.head for branch in fork_choice.open_branches())}
+    return frozenset(ends), () if fork_choice.is_gone else tuple(fork_choice.certified[-1:])
 
 
 def _log_key(node: Node) -> bytes | None:

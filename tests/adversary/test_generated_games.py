@@ -11,7 +11,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
-from ledger.forks.standing import Standing
+from ledger.forks.fork_choice import ForkChoice
 from tests.adversary.command import Table, main
 from tests.adversary.game import Game
 from tests.adversary.moves import CHOICES, EVENTS, LIES, REMEDIES, Move, draw_game, parameters_of
@@ -92,7 +92,7 @@ def test_a_breach_is_printed_as_a_short_script(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Without the rule that an expulsion closes all forks, the liar spoils dossiers for ever."""
-    monkeypatch.setattr(Standing, "is_gone", False)
+    monkeypatch.setattr(ForkChoice, "is_gone", False)
     assert main(parse_options(["--games", "8", "--one-verifier"])) == 1
     printed = capsys.readouterr().out
     assert "5 healing: old keys cause log.forked" in printed

@@ -11,7 +11,7 @@ import pytest
 
 from ledger.excerpt.form import Question, parse_excerpt
 from ledger.origin import ERA_MAX
-from node.replicas.forks import BRANCHES_MAX
+from node.replicas.fork_detection import BRANCHES_MAX
 from tests.adversary.command import Table
 from tests.adversary.game import Game
 from tests.adversary.liar import FORGERIES, NO_ENTRIES

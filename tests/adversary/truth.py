@@ -18,10 +18,10 @@ from ledger.errors import Malformed
 from ledger.forks.branches import START
 from ledger.governance import quorum
 from ledger.governance.authorization import Authority, SignedCard
-from ledger.governance.events import Card, Grant
+from ledger.governance.public_records import Card, Grant
 from ledger.governance.roster import LogEnd, Roster, format_roster, parse_roster
+from ledger.log.chain import extend, head_of, open_era, reconcile_of
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import extend, head_of, open_era, reconcile_of
 from ledger.origin import Head, Place, witness_key_name
 from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.cosignature import cosign

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from ledger.schema.record_types import school_year
-from ledger.schema.vocabulary import About
+from ledger.schema.vocabulary import UnitDetails
 from pledger.workspace.families.forms import countersign, find_waiting
 from pledger.workspace.families.slips import encode_name, make_slips
 from tests.browser.chromium import Browser
@@ -61,7 +61,7 @@ class Childhood:
     def staff(
         self, agency: Agency, name: str, unit: str, role: str = "clerk", *, is_issuer: bool = False
     ) -> Clerk:
-        about = About(title=f"The {unit}", town="Marlbrook", telephone="01632 960 214")
+        about = UnitDetails(title=f"The {unit}", town="Marlbrook", telephone="01632 960 214")
         grant(agency, name, unit=unit, role=role, is_issuer=is_issuer, about=about)
         at_rest(self.nodes)
         return clerk_of(agency, self.folder / name, name, unit=unit, is_issuer=is_issuer)

@@ -80,7 +80,7 @@ def verdict(browser: Browser, address: str) -> tuple[str, str]:
     return colour, browser.one(".verdict strong").text
 
 
-@pytest.mark.parametrize("language", ["en", "ru"])
+@pytest.mark.parametrize("language", ["en", pytest.param("ru", marks=pytest.mark.long)])
 def test_three_slips_become_one_page_one_link_and_one_certificate(
     phone: Browser, county: County, language: Language
 ) -> None:
@@ -145,7 +145,10 @@ def test_three_slips_become_one_page_one_link_and_one_certificate(
         green = in_language(confirmed_by("council", "sport", "music"), language)
         assert verdict(phone, address) == ("green", green)
         assert (
-            say("The names match, but only the family vouches that these records are about the same person.")
+            say(
+                "The names match, but only whoever made this link vouches that these records are about "
+                "the same person."
+            )
             in phone.text
         )
         judge()
@@ -417,7 +420,7 @@ def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
     assert f"Registered by {TITLES['sport']}" in phone.text and "Ministry" not in phone.text
     fields = {"subject_title": "Swimming", "term": "t1", "result_type": "term", "value": "9", "scale": "gcse"}
     mark = {"kind": "subject_result", "period": "2025/2026", "fields": fields, "is_certified": 1}
-    year = {"period": "2025/2026", "held": 1, "has_gaps": 0}
+    year = {"period": "2025/2026", "held": 1, "later": 0, "has_gaps": 0}
     lies |= {"records": [mark], "years": [year]}
     assert verdict(phone, address) == ("green", confirmed_by("council", "sport"))
     for lie in (

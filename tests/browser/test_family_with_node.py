@@ -11,8 +11,8 @@ import pytest
 from ledger.proofs.saved_file import parse_saved
 from ledger.records.slip import share_of
 from pledger.client.http_client import HttpClient
-from pledger.protocol.procedures import fetch_json
-from pledger.workspace.sync.node_recovery import ask_losses, say_resent
+from pledger.protocol.messages import fetch_json
+from pledger.workspace.sync.resend import ask_losses, say_resent
 from tests.browser.chromium import Browser
 from tests.browser.family_steps import (
     DIGITS_ASKED,

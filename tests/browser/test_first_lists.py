@@ -52,7 +52,7 @@ DAY = "2026-09-09"
 
 def act(window: OfficeWindow, selector: str) -> None:
     element = window.browser.one(selector)
-    if element.tag_name == "button":
+    if element.tag_name == "button" or selector.startswith("#kind"):
         window.go(element.click)
     elif element.get_attribute("type") == "date":
         element.send_keys("09092026")

@@ -10,9 +10,9 @@ from nacl.signing import SigningKey
 from qrcode import QRCode, constants
 from qrcode.util import MODE_8BIT_BYTE, QRData
 
-from ledger.governance.events import URL_CHARS_MAX
+from ledger.governance.public_records import URL_CHARS_MAX
 from node.api import routes
-from node.web import tweetnacl
+from node.pages import tweetnacl
 from tests.browser.chromium import Browser
 from tests.browser.conftest import OF_2017
 from tests.browser.webkit import open_webkit

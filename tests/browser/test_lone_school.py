@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from ledger.sentence import Sentence
-from pledger.i18n import LANGUAGES, Language, in_language
+from pledger.i18n import Language, in_language
 from pledger.workspace.families.slips import make_slips
 from tests.browser.chromium import Browser
 from tests.browser.family_steps import checked, open_first, open_portfolio
@@ -52,7 +52,7 @@ def window(school: Computer, sit: Sit) -> OfficeWindow:
     return window
 
 
-@pytest.mark.parametrize("language", LANGUAGES)
+@pytest.mark.parametrize("language", ["en", pytest.param("ru", marks=pytest.mark.long)])
 def test_the_family_sees_the_latest_and_shares_everything_with_one_tick(
     browser: Browser, portfolio: dict[str, str], language: Language
 ) -> None:

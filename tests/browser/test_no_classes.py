@@ -88,7 +88,7 @@ def test_no_screen_link_or_certificate_speaks_of_a_school(
     read()
 
     # The screens that only a loss, a move or a second slip would open have no other sentences than these.
-    said = json.loads((REPOSITORY / "node/web/words.json").read_bytes())["said"]
+    said = json.loads((REPOSITORY / "node/pages/words.json").read_bytes())["said"]
     for english, russian in said.items():
         if not ONLY_WITH_CLASSES.search(english):
             texts.append(re.sub(r"\{\w+\}", "…", f"{english}\n{russian}"))

@@ -47,6 +47,23 @@ LINKED = {
 """Some pages that only links of other pages lead to."""
 
 
+def test_the_import_page_suggests_for_the_chosen_kind_and_colours_its_question(
+    clerk: Clerk, sit: Sit
+) -> None:
+    window = sit(clerk, "en")
+    browser = window.browser
+    window.unlock()
+    window.choose_file("year.csv", "Name,Year,Subject,Mark\nСказкина Алёна,7,Алгебра,5\n")
+    for kind, meaning in (("contest_award", "Subject or event"), ("subject_result", "Subject")):
+        window.go(browser.one(f"#kind [value={kind}]").click)
+        assert browser.one("thead th:nth-child(4) > small").text == f"suggested: {meaning}"
+        assert browser.run("return document.activeElement.id") == "kind"
+    window.click("Accept the suggestions")
+    assert browser.run("return [...document.querySelectorAll('td.ask')].map((cell) => cell.innerText)") == [
+        "7"
+    ]
+
+
 def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit: Sit) -> None:
     """Afterwards no file on the disk names a pupil."""
     window = sit(clerk, "ru")
@@ -54,6 +71,7 @@ def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit
     window.unlock()
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
     window.fill("kind", "Итоговые отметки, как в табеле")
+    window.go(lambda: browser.keys("TAB"))
     for name, word in (("school_year", "2024/2025"), ("term", "1 четверть"), ("scale", "отметки от 2 до 5")):
         browser.reach(name=name)
         browser.driver.switch_to.active_element.send_keys(word)
@@ -148,7 +166,8 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
     assert judgements.keys() >= LINKED
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
     assert judged(browser) == {}
-    answer(browser, "subject_result", "q1", "2024/2025", "ru5")
+    window.go(lambda: answer(browser, "subject_result"))
+    answer(browser, "q1", "2024/2025", "ru5")
     window.click("Принять предложенное")
     assert judged(browser) == {}
 

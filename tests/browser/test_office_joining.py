@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from pledger.workspace.families.slips import make_slips
 from tests.browser.office_window import Sit
 from tests.support.agencies import PASSPHRASE as AGENCY_PASSPHRASE
 from tests.support.agencies import Nodes
-from tests.support.clerks import NOTICE, ROSTER, Clerk
+from tests.support.clerks import NOTICE, ROSTER, Clerk, clerk_of, grant
+from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.new_users import LAST_DAY, NewUser
+from tests.support.pupil_changes import at_work
 from tests.support.rest import at_rest
+from tests.support.school_staff import meet
 from tests.support.staff_workspace import PASSPHRASE
 
 pytestmark = pytest.mark.slow
@@ -72,3 +77,38 @@ def test_a_newcomer_needs_eight_steps_the_secretary_three_and_the_registrar_one(
 
     newcomer.browser.wait(lambda: "7а" in newcomer.browser.run("return document.body?.innerText ?? ''"))
     assert steps == {"newcomer": 8, "secretary": 3, "registrar": 1}
+
+
+def test_a_head_who_only_confirms_gets_names_and_confirms_a_slip(
+    sit: Sit, clerk: Clerk, tmp_path: Path
+) -> None:
+    """She gets no records, and a name that she changes does not reach the secretary."""
+    grant(clerk.agency, "head", kinds=())
+    head = clerk_of(clerk.agency, tmp_path / "head", "head")
+    window = sit(head, "en", program="tests.browser.hasty_office")
+    browser = window.browser
+    window.unlock()
+    browser.wait(lambda: window.open("classes") or "only confirms" in browser.text)
+    assert "Confirm a request" in browser.text
+    window.fill("folder", str(tmp_path))
+    window.press("Join my colleagues")
+    code = browser.one("strong.digits").text
+    clerk.type("workspace", "colleagues", "--add", code, "--shared-folder", tmp_path)
+    browser.wait(lambda: meet(clerk) or head.settled().pupils)
+
+    slips_of(clerk, "7a-01")[0].open()
+    with at_work(clerk) as session:
+        pupils = [session.known_pupil("7a-01")]
+        _, [further] = make_slips(session, pupils, holder="guardian", scope="full", with_further=True)
+    window.open("classes")
+    window.press("Confirm a request")
+    window.fill("waiting", further.entered.number)
+    window.go(lambda: browser.keys("ENTER"))
+    assert "Сказкина Алёна" in browser.text and "Confirmed." in window.press("Confirm")
+    assert HeldSlip(clerk.agency.url, further.seed).open().ask("see")
+
+    with at_work(head) as session:
+        assert not session.shared.entries()
+        session.save_pupils([replace(session.known_pupil("7a-01"), name="Другое Имя")])
+    meet(head, clerk)
+    assert clerk.register().pupils["7a-01"].name == "Сказкина Алёна"

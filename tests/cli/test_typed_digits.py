@@ -6,7 +6,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from cli.office.web.answers import PageRequest
+from cli.office.web.responses import PageRequest
 from cli.terminal.options import ADDRESS, HEX32, ISO_DATE, LOG_PLACE, command
 from pledger.sheets.reader import read_sheets
 from tests.support.clerks import RESULTS, ROSTER, Clerk

@@ -15,7 +15,7 @@ from typing import Any
 from ledger.crypto import SigningKey, sealing_public_key
 from ledger.entry import Entry, public_hash, sign_public
 from ledger.forks.evidence import prove_notes
-from ledger.governance.events import (
+from ledger.governance.public_records import (
     Adopt,
     Card,
     Grant,
@@ -31,7 +31,7 @@ from ledger.origin import Head, recovery_key_name, root_key_name, witness_key_na
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies, sign_private
 from ledger.records.record import Basis, Record, make_record, padding_hashes
-from ledger.records.rights import mark_of
+from ledger.records.rights import school_prefix
 from ledger.schema.vocabulary import Scope
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
@@ -183,7 +183,7 @@ class Example:
 
     def _record(self, language: str) -> Record:
         return make_record(
-            pseudonym=mark_of("school-1") + seed("pid")[:16],
+            pseudonym=school_prefix("school-1") + seed("pid")[:16],
             kind="notice",
             period="2026/2027",
             basis=Basis(act="152-fz"),

@@ -13,9 +13,10 @@ import pytest
 import ledger
 from ledger.crypto import SigningKey
 from ledger.records.award_texts import AwardTexts
-from ledger.records.credential import Award, award_document, signed
+from ledger.records.open_badge import Award, award_document, signed
 from ledger.rules import RULES
 from ledger.schema.vocabulary import LATIN, RUSSIAN
+from ledger.verify.report import ENDED
 from tests.docs import format_example
 from tests.support.documents import read_document
 
@@ -71,7 +72,7 @@ def test_the_conflicts_of_the_table_are_those_of_the_document() -> None:
 
 @pytest.mark.parametrize("verdict", ["leaf", "record"])
 def test_the_rules_stand_in_the_order_in_which_they_are_reported(verdict: str) -> None:
-    of_single_files = ("record.proof", "record.disputed", "record.withdrawn", "record.replaced")
+    of_single_files = ("record.proof", "record.disputed", *ENDED.values())
     names = [name for name in RULES if RULES[name].verdict == verdict and name not in of_single_files]
     assert [name for name, *_ in RULE_ROW.findall(TEXT) if name in names] == names
 

@@ -50,8 +50,11 @@ AFTER_TROUBLE = {
     "roster leave": ("is the only agency", 2),
     "node restore --from": ("no agency has a replica", 3),
     "node restore --check": ("no agency has a replica", 3),
+    "correct ENTRY": ("only a lasting or a suspect record", 2),
+    "prove ENTRY -o certificates.csv": ("lasting = true", 2),
+    "verify LINK": ("nothing was found for this link", 3),
 }
-"""Commands for a trouble or a partner that this ledger does not have: what they say, and the exit code."""
+"""Commands for a trouble, partner or kind that this ledger lacks: what they say, and the exit code."""
 
 
 def examples_of(path: str) -> list[str]:
@@ -78,6 +81,7 @@ class Reader:
             "INVITATION": made["invitation"],
             "LEDGER_ID": made["ledger_id"],
             "LAST_DAY": LAST_DAY,
+            "LINK": f"{self.user.url}/check#{bytes(16).hex()}",
             "KEY": key("colleague").public_key.hex(),
         }
         self._awards, self._guests = 0, 0
@@ -118,7 +122,7 @@ class Reader:
             self.user.run(*words[:2], answers=[json.dumps(award)])
         elif troubles := [found for path, found in AFTER_TROUBLE.items() if example.startswith(path)]:
             text, code = troubles[0]
-            assert text in self.user.say(*words, code=code)
+            assert text in self.user.say(*words, code=code, answers=[] if "restore" in words else None)
         else:
             answers = [f"{PASSPHRASE} for {example}"] * 2 if "passphrase" in words else ["1", "y"] * 3
             if words[0] == "enrol" and "--since" not in words:
@@ -131,7 +135,7 @@ class Reader:
 def write_lists(reader: Reader) -> None:
     """Write the files that the examples of ``import`` name."""
     book = openpyxl.Workbook()
-    book.active.append(["Name", "School year", "Term", "Subject", "Scale", "Grade"])
+    book.active.append(["Name", "School year", "Term", "Subject", "Scale", "Final grade"])
     book.active.append(["Nadia Fernleigh", "2026/2027", "Autumn", "History", "a_level", "A*"])
     book.save(reader.folder / "export.xlsx")
     (reader.folder / "class.csv").write_text("Name,Class,Year of study\nMoonbeam Oswin,9C,9\n")

@@ -16,6 +16,16 @@ ENDINGS = {".py", ".js", ".html", ".toml", ".po", ".go"}
 NUMBER = r"\d+(?:\.\d+)?"
 NUMBERS = rf"{NUMBER}(?:(?:,|\s+and|\s+to)\s+{NUMBER})*"
 SECTIONS = rf"(?:[Ss]ections?|[Рр]аздел\w*)\s+({NUMBERS})"
+STEPS = [
+    ("FORMAT 11, step", "**Step**, for the leaf", "ledger/log/chain"),
+    ("FORMAT 12, roster step", "**Roster versions** v = 1", "ledger/verify/rosters"),
+    ("FORMAT 12, step", "**Logs.**", "ledger/verify/log ledger/verify/agency ledger/verify/ledger"),
+    ("FORMAT 12.1, step", "**The fork choice**", "ledger/forks/fork_choice"),
+    ("FORMAT 14.2, step", "The input is a claim", "ledger/proofs/judge"),
+    ("PROTOCOL 4, step", "the entry as a whole, in these steps", "node/own_log/sequencer"),
+    ("PROTOCOL 16, step", "The node checks it in this order", "node/witness/witness"),
+]
+"""How comments cite a numbered list, words of the paragraph before the list, and its modules."""
 
 each_document = pytest.mark.parametrize("document", ["FORMAT", "PROTOCOL"])
 
@@ -69,6 +79,16 @@ def test_each_section_that_a_file_cites_exists(document: str) -> None:
 def test_the_independent_verifier_cites_only_sections_of_the_format() -> None:
     for path in (ROOT / "tests" / "independent_verifier").glob("*.py"):
         assert unknown("FORMAT", re.findall(SECTIONS, path.read_text("utf-8"))) == [], path
+
+
+@pytest.mark.parametrize(("label", "introduction", "modules"), STEPS, ids=[label for label, *_ in STEPS])
+def test_the_code_marks_exactly_the_steps_of_a_list(label: str, introduction: str, modules: str) -> None:
+    _, after = read_document(label.split()[0]).split(introduction)
+    steps = after.split("\n\n")[1]
+    numbers = {int(number) for number in re.findall(r"(?m)(?:^|\. |^\| )(\d+)(?:\. | \|)", steps)}
+    code = "".join((ROOT / f"{module}.py").read_text("utf-8") for module in modules.split())
+    assert numbers
+    assert {int(number) for number in re.findall(rf"# {label} (\d+):", code)} == numbers
 
 
 @pytest.mark.parametrize(

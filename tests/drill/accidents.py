@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from random import Random
 
 from ledger.errors import LedgerError
 from node.directory.config import load_config
 from node.partners.segments import SegmentFolder
-from tests.drill import forger, root_thief
+from node.store.connect import open_database
+from tests.drill import damage, forger, root_thief
 from tests.drill.families import Families
 from tests.drill.operators import Interrupted, Operators
 from tests.drill.oracle import check_not_in_log
@@ -39,6 +42,8 @@ class Drill:
         """How many commands the operators have typed, by the accidents that they had to mend together."""
         self.survivors: Survivors | None = None
         """What the remedy has to bring back from a replica, unless a further accident loses data."""
+        self.healing: damage.Healing | None = None
+        """The damage that has to heal, unless a further accident loses data."""
         self._families = families
         self._postgres = dict[str, PostgresServer]()
         """The server of each of the district's databases, by its address."""
@@ -62,6 +67,9 @@ class Drill:
             if self.survivors is not None:
                 self.survivors.check()
                 self.survivors = None
+            if self.healing is not None:
+                self.healing.check()
+                self.healing = None
 
     # Work, which may fail while an accident is not mended
 
@@ -108,6 +116,18 @@ class Drill:
         assert self.district.type(command).code == 0
         self.district.systemctl("start")
         self.region.wait_for_rest()
+
+    def replication_off(self) -> None:
+        """No agency has ever had it on, as after an upgrade. `play` founds the region that way."""
+        assert not load_config(self.district.directory).replication
+
+    def replication_just_off(self) -> None:
+        """The replicas stay, and get out of date. The screen shows their time to the minute."""
+        for server in self.region.servers:
+            server.configure(replication=False)
+            server.systemctl("restart")
+        self.region.wait_for_rest()
+        self.region.pause(60 - time.time() % 60)
 
     def log_copied(self) -> None:
         """This is the moment to which `database_goes_back` takes the log's database."""
@@ -309,6 +329,52 @@ class Drill:
     def killed_node(self, operations: int) -> None:
         self.district.light_fuse("node", operations)
 
+    # Damage. A row is "flipped" or "deleted", at a node that is "running" or "stopped". A seed picks it
+
+    def damaged_leaf(self, harm: str, state: str, seed: int) -> None:
+        self._need_rest()
+        self._heals(self.district, damage.leaves(self.district, "district"), harm, state, seed)
+
+    def damaged_hash(self, harm: str, state: str, seed: int) -> None:
+        self._need_rest()
+        self._heals(self.district, self._hashes(self.district, harm, seed), harm, state, seed)
+
+    def damaged_copy(self, harm: str, state: str, seed: int) -> None:
+        """A leaf is damaged in the district's copy of a partner's log."""
+        self._need_rest()
+        cells = damage.leaves(self.district, self.region.servers[1].agency)
+        self._heals(self.district, cells, harm, state, seed)
+
+    def damaged_copy_hash(self, harm: str, state: str, seed: int) -> None:
+        """This strikes a partner's copy of the district's log, because the partners' own logs are short."""
+        self._need_rest()
+        partner = self.region.servers[1]
+        self._heals(partner, self._hashes(partner, harm, seed), harm, state, seed)
+
+    def damaged_record(self, harm: str, state: str, seed: int) -> None:
+        self._need_rest()
+        self._heals(self.district, damage.staff_records(self.region), harm, state, seed)
+
+    def damaged_only_leaf(self, harm: str, state: str, seed: int) -> None:
+        """The ledger's only agency has nobody to ask for the leaf."""
+        self._need_rest()
+        self._lasts(damage.leaves(self.district, "district"), harm, state, seed)
+
+    def damaged_own_record(self, harm: str, state: str, seed: int) -> None:
+        """No computer has the families' requests. The node signs them at a stop, if an hour has passed."""
+        self._need_rest()
+        with open_database(load_config(self.district.directory).log_database, ()) as log, log.transaction():
+            log.upsert("hourly_entry", id=1, made_ms=0)
+        self.restart()
+        self._need_rest()
+        self._lasts(damage.own_records(self.district), harm, state, seed)
+
+    def malformed_page(self, table: str, state: str) -> None:
+        self._need_rest()
+        self._expect_restore()
+        _put_in_state(self.district, state)
+        damage.malform_page(self.district, table)
+
     # What a thief does next. All but `voided_grant` need an `accomplice`, and a second agency
 
     def forged_entries(self) -> None:
@@ -359,6 +425,45 @@ class Drill:
         self.region.unsuspected |= {thief.key for thief in self.region.thieves}
         root_thief.void_grants(self.region)
 
+    def _hashes(self, server: Server, harm: str, seed: int) -> list[damage.Cell]:
+        """Return hashes of the district's log. Only those of subtrees have rows of their own."""
+        if harm == "flipped" and seed % 2:
+            return damage.leaves(server, "district", "leaf_hash")
+        while not damage.subtree_hashes(self.district, "district"):
+            assert self.region.record(self.region.clerks[0])
+        self.region.wait_for_rest()
+        return damage.subtree_hashes(server, "district")
+
+    def _heals(self, server: Server, cells: Sequence[damage.Cell], harm: str, state: str, seed: int) -> None:
+        cell = Random(seed).choice(cells)
+        self.healing = damage.Healing(self.region, server, cell)
+        self._damage(server, cell, harm, state, seed)
+
+    def _lasts(self, cells: Sequence[damage.Cell], harm: str, state: str, seed: int) -> None:
+        self._expect_restore()
+        self._damage(self.district, Random(seed).choice(cells), harm, state, seed)
+
+    def _damage(self, server: Server, cell: damage.Cell, harm: str, state: str, seed: int) -> None:
+        _put_in_state(server, state)
+        self.region.note(f"[{server.name}] {harm}: {cell}")
+        assert harm in damage.HARMS
+        if harm == "flipped":
+            cell.flip_bit(server, Random(seed))
+        else:
+            cell.delete_row(server)
+
+    def _expect_restore(self) -> None:
+        """A replica has to bring back everything, and a backup only what it has."""
+        region = self.region
+        if (
+            len(region.servers) > 1
+            and not region.has_left
+            and load_config(self.district.directory).replication
+        ):
+            self.survivors = Survivors(region, self._families)
+        else:
+            region.at_node.clear()
+
     def _copy(self, place: Path | str) -> None:
         if isinstance(place, Path):
             self._go_back = partial(self._start_with, DatabaseCopy(place))
@@ -382,6 +487,17 @@ class Drill:
         if self.unmended:
             self.remedy()
 
+    def _need_rest(self) -> None:
+        """Wait until all is well, and the partners have every leaf."""
+        self._need_health()
+        self.region.wait_for_rest()
+
+
+def _put_in_state(server: Server, state: str) -> None:
+    assert state in damage.STATES
+    if state == "stopped":
+        server.systemctl("stop")
+
 
 def _lose_disk(server: Server) -> None:
     server.power_off()
@@ -390,8 +506,9 @@ def _lose_disk(server: Server) -> None:
 
 def _lose_server(server: Server) -> None:
     _lose_disk(server)
-    for folder in (server.backups, server.key_copy):
-        shutil.rmtree(folder)
+    shutil.rmtree(server.backups)
+    if server.key_copy.exists():  # no backup may have run since the last loss
+        shutil.rmtree(server.key_copy)
     server.backups.mkdir()
 
 

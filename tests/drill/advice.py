@@ -17,15 +17,14 @@ _SHELL = re.compile(
 )
 _ARGUMENT = re.compile(r".*[/.].*|[A-Z_]+|[0-9a-f]{16,}")
 _CONDITION = re.compile(
-    r"(?:^|[;:] )((?:[Ii]f|[Oo]nce|[Ww]hen|For a|after|or|ask the registrar|[Tt]o) [^:,]*)"
+    r"(?:^|[;:] )((?:[Ii]f|Only if|[Oo]nce|[Ww]hen|For a|after|or|ask the registrar|[Tt]o) [^:,]*)"
 )
 _IN_WORDS = re.compile(
     r"under \[peers\]|(?:restart|(?<=, )start) (?:the|their) nodes?(?!: systemctl)"
     r"|restarts its node|[Mm]ake a backup(?!, because)|its cosign_first line"
     r"|again with the newest good backup|put this line at the top|archive = true|renewing its certificate"
     r"|confirm the list of slips|write its address into|[Pp]ut (?:that|their) passphrase into"
-    r"|Give your public key to the registrar|again without the root key|add --cut-off|add --new-keys"
-    r"|address with --url"
+    r"|Give your public key to the registrar|again without the root key|add --cut-off|address with --url"
 )
 _LOOKS = re.compile(
     r"pledger (?:node doctor|office|outbox list|staff list|show|log|status)\b|.*--help|pledger roster draft$"
@@ -33,16 +32,20 @@ _LOOKS = re.compile(
 """Commands that change nothing, or are only named. The operator runs the doctor again anyway."""
 _STEP = re.compile(r"\n  \d\. ")
 """Begins a numbered step, which continues the sentence above, under the same condition."""
+_WAYS = "use the first way that works"
+_WAY = re.compile(r"\n {4}\d\. ")
+"""Begins one of the numbered ways to restore a node. They follow `_WAYS`, and are kept in its line."""
 _NOT_DRILLED = re.compile(r"(?m)^.*(?:TweetNaCl.*|not compared: .*|The root key is not in.*(?:\n  \d\. .*)*)")
 """Lines that name commands for other cases. The drill needs no npm, and no root key lies on a server."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Instruction:
-    """Commands that are joined by "&&", or else a step that the text describes in ``words``."""
+    """Commands that are joined by "&&", a step in ``words``, or a list of ``ways`` to try."""
 
     commands: tuple[str, ...] = ()
     words: str = ""
+    ways: tuple[Advice, ...] = ()
     lead_in: str
     """The sentence up to the instruction, which says who is meant."""
 
@@ -64,16 +67,19 @@ class Advice:
         return self.problem.partition(":")[0], self.text
 
     def instructions(self) -> Iterator[Instruction]:
-        for sentence in re.split(r"\. (?=[A-Z])", self.text):
+        text, *ways = self.text.split("\t")
+        for sentence in re.split(r"\. (?=[A-Z])", text):
             in_words = (
                 Instruction(words=found[0].lower(), lead_in=sentence[: found.start()])
                 for found in _IN_WORDS.finditer(sentence)
             )
             yield from sorted([*in_words, *_commands_in(sentence)], key=lambda found: len(found.lead_in))
+            if sentence.endswith(_WAYS):
+                yield Instruction(ways=tuple(Advice(way, self.problem) for way in ways), lead_in=sentence)
 
 
 def read_screen(text: str) -> list[Advice]:
-    text = _STEP.sub("; ", _NOT_DRILLED.sub("", text))
+    text = _STEP.sub("; ", _WAY.sub("\t", _NOT_DRILLED.sub("", text)))
     found = re.findall(r"(?m)^(?:- (.*)\n)? *(.+)", text)
     return [Advice(line, problem) for problem, line in found]
 

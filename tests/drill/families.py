@@ -61,6 +61,8 @@ class Family:
     slip: HeldSlip
     shared: list[Shared] = field(default_factory=list)
     may_be_restricted: bool = False
+    may_be_barred: bool = False
+    """A clerk's computer keeps a request that the node has not refused, and resends it after a loss."""
     is_barred: bool = False
 
     @cached_property
@@ -191,6 +193,7 @@ class Families:
         own = (item for item in family.shared if item.kind != "certificate")
         slip = slip_id(slip_key(family.slip.seed).public_key)
         with self._withdrawing(*own), at_work(self.region.clerks[0]) as session:
+            family.may_be_barred = True
             enter(session, session.known_pupil(family.pupil), "end_slip", slip=slip, reason="court")
         family.is_barred = True
 

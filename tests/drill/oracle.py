@@ -8,6 +8,8 @@ from collections.abc import Sequence
 from ledger.origin import Place
 from ledger.records.requests import KEY_KIND
 from node.directory.config import load_config
+from node.directory.stored_passphrase import read_stored_passphrase
+from node.records.store.scrub import read_only_scrub
 from node.service.agency_files import AgencyFiles, card_in_force
 from tests.drill import forger
 from tests.drill.region import PUPILS, Forgery, Region, accepted_marks, send_to
@@ -25,6 +27,7 @@ def check_end(region: Region) -> None:
     _check_honest_records_stored(region)
     region.wait_for_rest()
     _check_nothing_reached_thieves(region)
+    _check_no_damage(region)
     _check_dossier(region)
 
 
@@ -140,6 +143,15 @@ def _place_of(forgery: Forgery, files: AgencyFiles) -> Place | None:
     logs = files.history.logs
     found = logs.find_entry(logs.history(files.origin), forgery.entry_id)
     return None if found is None else Place(found[0].origin.era, found[1])
+
+
+def _check_no_damage(region: Region) -> None:
+    for server in region.servers:
+        passphrase = read_stored_passphrase(server.directory)
+        assert passphrase is not None
+        with server.files() as files:
+            files.log.tables()  # this fixes the snapshot, and the keys must not be older
+            read_only_scrub(*files.databases, files.wrapping_keys(passphrase)).check_all()
 
 
 def _check_dossier(region: Region) -> None:

@@ -22,7 +22,7 @@ from node.admin.server import install
 from node.directory.stored_passphrase import store_passphrase
 from pledger.protocol.submission import Submission
 from pledger.workspace.store.folder import save_settings
-from pledger.workspace.sync.node_recovery import ask_slips, confirm_slips
+from pledger.workspace.sync.resend import ask_slips, confirm_slips
 from tests.drill.program import Screen, trust_authority
 from tests.drill.server import Server
 from tests.drill.web_server import HOST, WebServer
@@ -129,6 +129,7 @@ class Region(ExitStack):
         agencies: int,
         *,
         has_tls: bool = False,
+        has_replicas: bool = True,
         has_fresh_processes: bool = False,
         before_backups: Callable[[], None] = lambda: None,
     ) -> None:
@@ -153,6 +154,7 @@ class Region(ExitStack):
             write_secret(self.folder / "recovery.key", "recovery", "recovery")
         for server in self.servers:
             self._install(server)
+            server.configure(replication=has_replicas)
             server.systemctl("start")
         shutil.copytree(self.district.directory / "roster", self.folder / "founded" / "roster")
         wait_for(lambda: self.district.status()["is_sequencing"], "the district's first entry")

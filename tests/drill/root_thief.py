@@ -11,7 +11,7 @@ from node.admin.folder.cards import CardChanges, plan_card, post_entry, sign_car
 from node.admin.folder.keys import read_root_key
 from node.directory.config import load_config
 from node.directory.stored_passphrase import store_passphrase
-from node.service.folder import REGISTRAR_KEY_FILE
+from node.service.file_inventory import REGISTRAR_KEY_FILE
 from tests.drill.program import THIEFS_REGISTRAR
 from tests.drill.region import INTERVAL_S, Region
 from tests.drill.web_server import HOST, WebServer

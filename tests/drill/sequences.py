@@ -10,6 +10,7 @@ from pathlib import Path
 from random import Random
 
 from tests.drill.accidents import Drill
+from tests.drill.damage import HARMS, PAGED_TABLES, STATES
 from tests.drill.families import Families
 from tests.drill.oracle import check_end
 from tests.drill.region import Region
@@ -36,7 +37,12 @@ SEQUELS = {
 """What a thief may do right after each theft."""
 KILLS = ("killed_command", "killed_node")
 OF_PARTNERS = ("partner_vanishes", "agency_leaves", "partners_dead_disk")
+HEALING = ("damaged_leaf", "damaged_hash", "damaged_copy", "damaged_copy_hash", "damaged_record")
+LASTING = ("damaged_only_leaf", "damaged_own_record", "malformed_page")
+DAMAGE = (*HEALING, *LASTING)
+"""The damage that must heal, and the damage that needs a restore."""
 ACCIDENTS = (
+    *DAMAGE,
     *RESTORES,
     *SIGNINGS,
     *ROOT_THEFTS,
@@ -50,6 +56,7 @@ ACCIDENTS = (
     "killed_in_decision",
 )
 HARMLESS = (
+    *HEALING,
     *KILLS,
     *OF_PARTNERS,
     "killed_in_decision",
@@ -62,11 +69,14 @@ HARMLESS = (
     "all_addresses",
 )
 """The accidents in which the district loses nothing, so that they must pause nothing."""
-ON_POSTGRES = {*HARMLESS, "database_goes_back", "dead_disk", "backup_cut_short", "lost_server"} - {
-    "restore_beside"
+ON_POSTGRES = {*HARMLESS, *LASTING, "database_goes_back", "dead_disk", "backup_cut_short", "lost_server"} - {
+    "restore_beside",
+    "malformed_page",
 }
-"""The other accidents copy or delete the databases together with the folder."""
-LONG_REMEDIES = (*RESTORES, *ROOT_THEFTS, "stolen_folder")
+"""The other accidents copy, delete or change the databases as files in the folder."""
+FROM_REPLICA = (*LASTING, "lost_server")
+"""The accidents after which a replica has to bring back everything."""
+LONG_REMEDIES = (*RESTORES, *LASTING, *ROOT_THEFTS, "stolen_folder")
 GUARD_OPERATIONS = 2
 """The rollback guard is renamed, and then its folder is synced."""
 RESTORE_OPERATIONS = 50
@@ -81,24 +91,37 @@ def draw_sequence(seed: int) -> str:
     accidents = list[str]()
     has_postgres = random.random() < 0.25
     steps = ["postgres"] if has_postgres else []
+    has_replicas = agencies > 1 and random.random() < 0.75
+    if agencies > 1 and not has_replicas:
+        steps.append("replication_off")
     for _ in range(random.randint(2, 3)):
-        possible = _possible(agencies, accidents)
+        possible = _possible(agencies, accidents, has_replicas=has_replicas)
         accident = random.choice([name for name in possible if name in ON_POSTGRES or not has_postgres])
         if accident in KILLS:
             is_long = accident == "killed_command" and accidents[-1] in LONG_REMEDIES
             operations = RESTORE_OPERATIONS if is_long else SIGNING_OPERATIONS
             steps.append(f"{accident}:{random.randrange(operations)}")
         else:
-            takes_last_replica = agencies == 2 and "lost_server" in accidents and accident in OF_PARTNERS
-            if set(accidents) & set(ROOT_THEFTS) or takes_last_replica:
+            needs_partner = {"lost_server", *DAMAGE} if agencies == 2 else {"damaged_copy_hash"}
+            takes_last_copy = accident in OF_PARTNERS and needs_partner & set(accidents)
+            if set(accidents) & set(ROOT_THEFTS) or takes_last_copy:
                 steps.append("remedy")
             elif accidents:
                 steps += random.choice([[], [f"remedy:{random.randint(1, 2)}"], ["remedy"]])
             steps += _work_before(accident, random)
-            is_counted = accident == "killed_in_decision"
-            steps.append(f"{accident}:{random.randrange(GUARD_OPERATIONS)}" if is_counted else accident)
+            steps.append(":".join(map(str, [accident, *_arguments(accident, random)])))
         accidents.append(accident)
     return " ".join([str(agencies), *_with_sequels(agencies, steps, Random(f"thieves {seed}"))])
+
+
+def _arguments(accident: str, random: Random) -> list[str | int]:
+    if accident == "killed_in_decision":
+        return [random.randrange(GUARD_OPERATIONS)]
+    if accident == "malformed_page":
+        return [random.choice(PAGED_TABLES), random.choice(STATES)]
+    if accident in DAMAGE:
+        return [random.choice(HARMS), random.choice(STATES), random.randrange(1000)]
+    return []
 
 
 def _with_sequels(agencies: int, steps: Sequence[str], random: Random) -> Iterator[str]:
@@ -126,25 +149,31 @@ def _work_before(accident: str, random: Random) -> list[str]:
     return work
 
 
-def _possible(agencies: int, before: Sequence[str]) -> list[str]:
+def _possible(agencies: int, before: Sequence[str], *, has_replicas: bool) -> list[str]:
     """Return the accidents that can come next. A kill needs a remedy to strike, and is then likely."""
     impossible = set(KILLS)
     if agencies == 1 or set(before) & set(OF_PARTNERS):  # the rest must stay enough for a vote
         impossible.update(OF_PARTNERS)
     if "agency_leaves" in before:
         impossible.update(("stolen_folder", "lost_laptop", "new_address"))  # these write into the log
-    if agencies - before.count("partner_vanishes") == 1 or "agency_leaves" in before:  # there is no replica
+        impossible.update(("damaged_hash", "damaged_copy_hash", "damaged_own_record"))  # and these may
+    is_alone = agencies - before.count("partner_vanishes") == 1
+    if is_alone or "agency_leaves" in before or not has_replicas:
         impossible.add("lost_server")
+    impossible.update(
+        ("damaged_leaf", "damaged_copy", "damaged_copy_hash") if is_alone else ["damaged_only_leaf"]
+    )
     if agencies == 1:  # nobody would hear of the era
         impossible.update(THIEFS_ERAS)
     if set(before) & {*ROOT_THEFTS, "agency_leaves", "partner_vanishes"}:
         impossible.update(ROOT_THEFTS)
     if agencies == 1 and set(before) & set(ROOT_THEFTS):  # only the lost folder would have the vote
-        impossible.update((*RESTORES, *(name for name in SIGNINGS if "snapshot" in name)))
+        impossible.update((*RESTORES, *LASTING, *(name for name in SIGNINGS if "snapshot" in name)))
     possible = [accident for accident in ACCIDENTS if accident not in impossible]
     possible += 5 * ["database_goes_back"]  # it stands for two databases in two stores
     possible += 4 * possible.count("lost_server") * ["lost_server"]  # the only accident that needs a replica
-    if before and before[-1] in (*RESTORES, *SIGNINGS, *ROOT_THEFTS):
+    possible += 2 * [accident for accident in possible if accident in DAMAGE]  # each has four forms
+    if before and before[-1] in (*RESTORES, *LASTING, *SIGNINGS, *ROOT_THEFTS):
         possible += 4 * ["killed_command"] + 2 * ["killed_node"]
     elif before and before[-1] not in KILLS:
         possible += 2 * ["killed_command"]
@@ -173,6 +202,7 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
         region.found(
             int(agencies),
             has_tls=has_tls,
+            has_replicas="replication_off" not in steps,
             has_fresh_processes=has_fresh_processes,
             before_backups=families.begin if has_families else lambda: None,
         )
@@ -197,13 +227,15 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
 
 
 def _take_step(drill: Drill, step: str) -> None:
-    name, *numbers = step.split(":")
+    name, *arguments = step.split(":")
     drill.region.note(f"== {step}")
-    getattr(drill, name)(*map(int, numbers))
+    getattr(drill, name)(*(int(word) if word.isdigit() else word for word in arguments))
     if name in (*ACCIDENTS, "lost_server_and_replicas"):
         drill.unmended.append(name)
-    if name in ACCIDENTS and name not in (*HARMLESS, "lost_server"):
-        drill.survivors = None
+    if name in ACCIDENTS and name not in HARMLESS:
+        drill.healing = None
+        if name not in FROM_REPLICA:
+            drill.survivors = None
 
 
 def _visit(drill: Drill, families: Families) -> None:

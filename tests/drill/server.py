@@ -17,12 +17,14 @@ from http.client import HTTPException
 from multiprocessing.process import BaseProcess
 from pathlib import Path
 from typing import Any
+from urllib.error import HTTPError
 
 from cli.terminal import output
 from node.admin.server import install
 from node.directory.config import load_config
 from node.service.agency_files import AgencyFiles
 from pledger.base.files import format_toml
+from pledger.protocol.messages import DAMAGED
 from tests.drill.program import Program, Screen
 from tests.drill.web_server import HOST, WebServer
 from tests.support.agencies import DEADLINE_S, wait_for
@@ -222,7 +224,21 @@ class Server:
         program = self._program("node", "node", "run", "--dir", self.directory)
         self._node = program.start(log, is_fresh=self.has_fresh_processes)
         self._started_s = time.monotonic()
-        wait_for(lambda: not self.is_running or '"node.ready"' in log.read_text(), "the node to start")
+        wait_for(
+            lambda: not self.is_running or '"node.ready"' in log.read_text() or self._heals_first(),
+            "the node to start",
+        )
+
+    def _heals_first(self) -> bool:
+        """Return whether the node refuses all requests until its log has healed."""
+        try:
+            urllib.request.urlopen(f"{self.local_url}/v1/status", timeout=DEADLINE_S).close()
+        except HTTPError as refusal:
+            with refusal:
+                return DAMAGED.encode() in refusal.read()
+        except (OSError, HTTPException):
+            pass
+        return False
 
     def _signal(self, number: int) -> None:
         if self._node and self._node.pid and self.is_running:

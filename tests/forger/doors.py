@@ -18,7 +18,7 @@ from cli.terminal.output import UNFORESEEN
 from tests.forger.attempt import Attempt, Input
 from tests.forger.files import zipped
 from tests.forger.oracle import Answer, lies_in, lies_in_text
-from tests.forger.servers import INFORMANTS, Server, Website, running_server
+from tests.forger.servers import INFORMANTS, LINK_SECRET, Link, Server, Website, running_server
 from tests.support.home_folder import empty_home
 from tests.support.office_client import OfficeClient
 
@@ -26,8 +26,9 @@ from tests.support.office_client import OfficeClient
 class Doors:
     """Puts the inputs into the current folder and on the servers, and asks pledger about them."""
 
-    def __init__(self, servers: Sequence[Server]) -> None:
+    def __init__(self, servers: Sequence[Server], of_links: Server) -> None:
         self._servers = servers
+        self._of_links = of_links
 
     def ask(self, attempt: Attempt) -> Answer:
         """Return the command's answer in JSON."""
@@ -68,6 +69,8 @@ class Doors:
     def _lies_in_python(self, attempt: Attempt, answer: Answer) -> Iterator[str]:
         if attempt.more or isinstance(attempt.target, str) or not isinstance(attempt.trust, str):
             return  # only the command takes these
+        if isinstance(attempt.target, dict) and "node.toml" in attempt.target:
+            return  # only the command reads a node's database
         logs = None if attempt.logs is None else self._place(attempt.logs, "logs")
         try:
             value = pledger.verify(self._place(attempt.target, "target"), attempt.trust, logs=logs).value()
@@ -105,6 +108,9 @@ class Doors:
                     (folder / path).parent.mkdir(parents=True, exist_ok=True)
                     (folder / path).write_bytes(data)
                 return str(folder)
+            case Link():
+                self._of_links.play(given)
+                return f"{self._of_links.url}/check#{LINK_SECRET.hex()}"
             case Website():
                 self._servers[0].play(given)
             case _:
@@ -120,4 +126,5 @@ def open_doors() -> Iterator[Doors]:
         stack.enter_context(empty_home())
         stack.enter_context(chdir(stack.enter_context(tempfile.TemporaryDirectory())))
         stack.enter_context(patch("pledger.base.workers.CORES", 1))
-        yield Doors([stack.enter_context(running_server(agency)) for agency in INFORMANTS])
+        servers = [stack.enter_context(running_server(agency)) for agency in INFORMANTS]
+        yield Doors(servers, stack.enter_context(running_server("district")))

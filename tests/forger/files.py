@@ -10,10 +10,10 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ledger import codec
-from ledger.governance.events import Governance
+from ledger.governance.public_records import Governance
 from ledger.log.leaf import parse_leaf
 from ledger.proofs.record_proof import make_record_proof
-from ledger.records import credential
+from ledger.records import open_badge
 from ledger.records.award_texts import award_texts
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record
@@ -78,7 +78,7 @@ class Entered:
 
     def award(self, by: str = "system") -> bytes:
         roster = self.log.world.roster
-        award = credential.Award(
+        award = open_badge.Award(
             ids=("urn:award", "urn:pupil", "urn:achievement"),
             issuer="did:web:district.example",
             issuer_name=self.log.agency,
@@ -90,8 +90,8 @@ class Entered:
             status_index="0",
             record_proof=self.proof(),
         )
-        document = credential.award_document(award)
-        return as_json(credential.signed(document, award.issuer, self.log.key(by), award.valid_from))
+        document = open_badge.award_document(award)
+        return as_json(open_badge.signed(document, award.issuer, self.log.key(by), award.valid_from))
 
     def row(self) -> list[str]:
         """Return the record's row in a family's file."""
@@ -102,7 +102,7 @@ class Entered:
         return {
             "proof": self.proof(),
             "proof-with-owner": self.proof_with_owner(),
-            "wrapped-proof": as_json(credential.proof_document(self.proof())),
+            "wrapped-proof": as_json(open_badge.proof_document(self.proof())),
             "award": self.award(),
             "extract": saved([self]),
         }

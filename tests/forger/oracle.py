@@ -84,6 +84,8 @@ def _falsely_shown(value: Mapping[str, Any], truth: Truth) -> Iterator[str]:
             yield "proves a false record"
         if leaf not in truth.leaves:
             yield "proves a false place, author or day"
+        if "person" in value and (proven.get("record"), value["person"]["name"]) not in truth.names:
+            yield "names a false person"
         school = proven.get("organisation")
         if school and (proven["entry_id"], school["title"]) not in truth.schools:
             yield "names a false school"
@@ -130,6 +132,8 @@ def _falsely_passed(value: Mapping[str, Any], attempt: Attempt) -> Iterator[str]
     is_cheats_listing = attempt.command == "log" and attempt.truth.cheats  # see `_falsely_chained`
     if roots - attempt.truth.roots and not is_cheats_listing:
         yield "passes a false log"
+    if value.get("input_kind") == "certificate" and "person" not in value:
+        yield "passes a certificate without a name"
     if "what" in value and attempt.target not in attempt.truth.documents:
         yield "passes a false roster or card"
     if isinstance(attempt.target, bytes) and FORGED in _readable(attempt.target):

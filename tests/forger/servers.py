@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import json
 import threading
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache, cached_property
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
 
+from ledger import codec, crypto
 from ledger.crypto import verify_many
 from ledger.entry import Entry
 from ledger.excerpt.cut import NOTHING, agency_with, cut_excerpt
@@ -26,17 +29,21 @@ from ledger.governance.quorum import format_card_entries
 from ledger.governance.roster import roster_hash
 from ledger.log.layout import PieceKind
 from ledger.log.leaf import parse_leaf
+from ledger.records.slip import link_key, seal_name
 from ledger.tlog.merkle import prove_consistency, prove_inclusion, root_at
 from ledger.verify.ledger import certify_alone, open_agencies
 from ledger.verify.log import LogVerifier
 from ledger.verify.rosters import read_rosters
-from pledger.protocol.messages import MSGPACK
+from pledger.protocol.messages import JSON, MSGPACK
 from pledger.protocol.node_name import NAME_HEADER, NodeName
+from pledger.protocol.signed_request import ANSWER_VERSION, parse_request_envelope
 from tests.support.forked_logs import MemoryBranch
-from tests.support.memory_ledger import Files, Log, MemorySource, World
+from tests.support.memory_ledger import Files, Log, MemorySource, World, seed
 
 INFORMANTS = ("centre", "sport", "district")
 """The agencies of the nodes, in the order in which they are asked. Most records are the district's."""
+LINK_SECRET = seed("link")[:16]
+_SEALING_SEED = seed("link sealing")
 
 
 @dataclass(frozen=True)
@@ -44,6 +51,30 @@ class Website:
     """A plain web server with a copy of a ledger."""
 
     files: Files
+
+
+@dataclass(frozen=True)
+class Link:
+    """The server of a certificate's link, which may be anybody's. The link has `LINK_SECRET`."""
+
+    ledger_id: bytes
+    shown: Mapping[str, Any]
+
+    def status(self) -> bytes:
+        key = crypto.sealing_public_key(_SEALING_SEED)
+        status = {"ledger_id": self.ledger_id.hex(), "agency": "district", "sealing_key": key.hex()}
+        return json.dumps(status).encode()
+
+    def answer(self, body: bytes) -> bytes:
+        asked = parse_request_envelope(crypto.open_sealed(crypto.SealPurpose.REQUEST, _SEALING_SEED, body))
+        answer = codec.encode([ANSWER_VERSION, asked.id, dict(self.shown), b""])
+        return crypto.seal(crypto.SealPurpose.ANSWER, crypto.sealing_key_of(asked.key), answer)
+
+
+def link_to(ledger_id: bytes, name: str, name_secret: bytes, proof: bytes) -> Link:
+    """Return a link that shows any name with any proof."""
+    sealed = seal_name(link_key(LINK_SECRET).public_key, name, name_secret)
+    return Link(ledger_id, {"sealed_name": sealed, "proof": proof.decode()})
 
 
 @dataclass(frozen=True)
@@ -118,11 +149,11 @@ class Server(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), _Exchange)
         self.agency = agency
         self.url = f"http://127.0.0.1:{self.server_port}"
-        self.played: Node | Website = Website({})
+        self.played: Node | Website | Link = Website({})
         self.peers: Sequence[Server] = ()
 
-    def play(self, played: Node | Website, peers: Sequence[Server] = ()) -> None:
-        """Answer as a website, or as a node whose cards lead to ``peers``."""
+    def play(self, played: Node | Website | Link, peers: Sequence[Server] = ()) -> None:
+        """Answer as a website, for a link, or as a node whose cards lead to ``peers``."""
         self.played = played
         self.peers = peers
 
@@ -141,16 +172,22 @@ class _Exchange(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         played = self.server.played
-        if self.path == "/v1/cards" and isinstance(played, Node):
+        if isinstance(played, Link):
+            self._send(played.status(), JSON)
+        elif self.path == "/v1/cards" and isinstance(played, Node):
             cards = (_card_entry(peer.agency, peer.url, played.ledger_id) for peer in self.server.peers)
             self._send(format_card_entries(cards), MSGPACK)
         else:
             self._send(played.files.get(self.path.removeprefix("/")), "application/octet-stream")
 
     def do_POST(self) -> None:
-        assert isinstance(self.server.played, Node)
-        question = parse_question(self.rfile.read(int(self.headers["Content-Length"])))
-        self._send(self.server.played.excerpt(question), MSGPACK)
+        played = self.server.played
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        if isinstance(played, Link):
+            self._send(played.answer(body), "application/octet-stream")
+        else:
+            assert isinstance(played, Node)
+            self._send(played.excerpt(parse_question(body)), MSGPACK)
 
     def _send(self, body: bytes | None, media_type: str, status: int = 200) -> None:
         self.send_response_only(404 if body is None else status)

@@ -8,9 +8,9 @@ from itertools import chain, islice, product
 from typing import Any
 
 from ledger.errors import LedgerError
-from ledger.governance.events import Revoke, scope_commitment
+from ledger.governance.public_records import Revoke, scope_commitment
+from ledger.origin import format_place
 from ledger.proofs.claim import parse_claim
-from ledger.proofs.entry_name import format_place
 from ledger.proofs.verdict import questions_about
 from tests.forger.attempt import (
     DISPUTED,

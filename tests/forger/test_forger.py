@@ -26,6 +26,8 @@ SHORT_STORIES = (
     "a_script_expects_an_award",
     "a_file_names_its_school",
     "a_key_file_is_named_like_an_award",
+    "a_graduate_shows_her_diploma",
+    "the_server_of_a_link_answers_what_it_likes",
 )
 
 
@@ -95,6 +97,7 @@ def test_the_office_tells_no_lie(doors: Doors, story: str, tmp_path: Path) -> No
         ("an_agency_has_left", "passes a false log"),
         ("a_subject_teacher_writes_an_award", "prints a false text"),
         ("a_file_names_its_school", "names a false school"),
+        ("a_graduate_shows_her_diploma", "names a false person"),
         ("a_fork_is_open", "accuses an honest agency"),
         ("a_staff_key_is_stolen", "invents a theft"),
         ("a_pupil_strips_the_wrapping_of_a_withdrawn_prize", "invents an ending"),

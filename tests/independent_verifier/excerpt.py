@@ -9,6 +9,7 @@ from copy import copy
 from typing import Any
 
 from tests.independent_verifier.eras import AgencyReading, is_signed, parse_evidence
+from tests.independent_verifier.fork_choice import EMPTY, holder_of
 from tests.independent_verifier.formats import (
     NAME,
     Bad,
@@ -36,7 +37,6 @@ from tests.independent_verifier.log import (
     parse_leaf,
 )
 from tests.independent_verifier.roster import f, q
-from tests.independent_verifier.standing import EMPTY, holder_of
 from tests.independent_verifier.tree import BranchVerifier, Claim
 
 Place = tuple[int, int]
@@ -240,24 +240,24 @@ class ShownLog(AgencyReading):
         self.trusted = trusted
         self._find_standing(cards, trusted)
         self._check_newest_final_head()
-        need(self.standing.log and not self.found)
+        need(self.fork_choice.log and not self.found)
         self.leaves = self._leaves_of_log()
-        self.open_branches = [log for log in self.logs if self.standing.kind_of(log) == "open fork"]
+        self.open_branches = [log for log in self.logs if self.fork_choice.kind_of(log) == "open fork"]
         self.forks = {("log.forked", log.era) for log in self.open_branches}
         """Each as rule and era."""
         self.confirmed_end = max(self._confirmations(self.versions[trusted - 1]), default=(1, 0))
 
     def _leaves_of_log(self) -> list[dict[str, Any]]:
         leaves = {}
-        for log in self.standing.not_void:
-            kept = self.standing.kept_of(log)
+        for log in self.fork_choice.not_void:
+            kept = self.fork_choice.kept_of(log)
             leaves |= {leaf["place"]: leaf for index, leaf in log.shown.items() if index < kept}
         return [leaves[place] for place in sorted(leaves)]
 
     def has_signed(self, checkpoint: Claim) -> bool:
         """Return whether the log key of a branch that is not void has signed a checkpoint of its era."""
         origin, _, _, note = checkpoint
-        branches = [log for log in self.standing.not_void if log.origin == origin]
+        branches = [log for log in self.fork_choice.not_void if log.origin == origin]
         return any(is_signed(note, origin, log.card["log_key"]) for log in branches)
 
     def is_contradicted_by(self, checkpoint: Claim) -> bool:
@@ -266,11 +266,11 @@ class ShownLog(AgencyReading):
         origin, size, root, _ = checkpoint
         era = era_in(origin, self.name)
         roots = {log.roots[size] for log in self._not_void(era) if size in log.roots}
-        return bool(roots) and root not in roots and not self.standing.is_repaired(era)
+        return bool(roots) and root not in roots and not self.fork_choice.is_repaired(era)
 
     def _confirmations(self, trusted: dict[str, Any]) -> Iterable[Place]:
         for log in self.logs:
-            is_on_log = log.certified and self.standing.is_on_log(log.head_at(log.certified))
+            is_on_log = log.certified and self.fork_choice.is_on_log(log.head_at(log.certified))
             if is_on_log and not is_retired(log.whos[log.certified].roster, trusted):
                 yield log.era, log.certified
         for head in self.final_heads[-1:]:
@@ -310,7 +310,7 @@ class Excerpt(ShownLog):
         """Step 7."""
         for piece in map(parse_evidence, evidence):
             era = era_in(piece["origin"], self.name)
-            if not self.forks and not self.standing.is_repaired(era):
+            if not self.forks and not self.fork_choice.is_repaired(era):
                 self._check_piece(piece, era)
                 self.forks.add(("log.forked", era))
         for note in filter(self.is_contradicted_by, notes):
@@ -333,7 +333,9 @@ class Joined(ShownLog):
             cards.setdefault(name, card | {"authors": set()})["authors"] |= card["authors"]
         self._choose_log(cards, first.trusted)
         for excerpt in excerpts:
-            self.forks |= {(rule, era) for rule, era in excerpt.forks if not self.standing.is_repaired(era)}
+            self.forks |= {
+                (rule, era) for rule, era in excerpt.forks if not self.fork_choice.is_repaired(era)
+            }
 
 
 def completed(parts: list[Part]) -> list[Part]:

@@ -34,7 +34,18 @@ def match_whole(validator: Any, pattern: str, value: Any, schema: Any) -> Iterat
         yield ValidationError(pattern)
 
 
-Validator = validators.extend(Draft202012Validator, {"pattern": match_whole})
+def is_decimal_up_to(low: Any, high: Any) -> bool:
+    if not all(is_text(one, r"(0|[1-9][0-9]*)\.[0-9]{1,6}") and len(one) <= 10 for one in (low, high)):
+        return False
+    return bool(low[::-1].index(".") == high[::-1].index(".") and low.zfill(10) <= high.zfill(10))
+
+
+def match_decimal(validator: Any, low: str, value: Any, schema: Any) -> Iterator[ValidationError]:
+    if not (is_decimal_up_to(low, value) and is_decimal_up_to(value, schema["formatMaximum"])):
+        yield ValidationError(low)
+
+
+Validator = validators.extend(Draft202012Validator, {"pattern": match_whole, "formatMinimum": match_decimal})
 
 
 def parts_of(form: dict[str, Any]) -> Iterator[dict[str, Any]]:
@@ -53,6 +64,8 @@ def is_of_format(name: str, kind: dict[str, Any], number: int) -> bool:
     parts = list(parts_of(kind["schema"]))
     lines = [word for part in parts for word in part.get("enum", ()) if not is_text(word, WORD)]
     explanation, labels = kind["explanation"], kind.get("labels", {})
+    if number < 3 and any(part.get("format") == "decimal" for part in parts):
+        return False
     if number == 1:
         names = [name, *(field for part in parts for field in part.get("properties", ()))]
         is_explained = set(explanation) == {"ru", "en"} and re.search("[а-я]", explanation["ru"])
@@ -72,11 +85,23 @@ def is_short_line(value: Any) -> bool:
     return is_line(value) and len(value) <= 120
 
 
+def may_last(kind: dict[str, Any], roster: dict[str, Any]) -> bool:
+    enrolment = roster["record_schema"]["kinds"].get("enrolment")
+    is_without_schools = enrolment is not None and "class_level" not in enrolment["schema"]["properties"]
+    return (
+        roster["format"] == 3
+        and is_without_schools
+        and {"title", "date"} <= set(kind["schema"]["properties"])
+    )
+
+
 def fitting_kind(record: dict[str, Any], roster: dict[str, Any]) -> dict[str, Any] | None:
     """Return the record's kind in a version, if its fields and period fit."""
     kinds = roster["record_schema"]["kinds"]
     kind = kinds.get(record["kind"])
     if kind is None or not all(is_of_format(*one, roster["format"]) for one in kinds.items()):
+        return None
+    if not all(may_last(one, roster) for one in kinds.values() if one.get("lasting")):
         return None
     schema = Validator(kind["schema"], format_checker=FORMATS)
     if record["fields"] not in WITHDRAWALS and not schema.is_valid(record["fields"]):
@@ -84,11 +109,10 @@ def fitting_kind(record: dict[str, Any], roster: dict[str, Any]) -> dict[str, An
     return kind if is_period(record["period"], record["fields"].get(kind["period_from"])) else None
 
 
-def wording(record: dict[str, Any], adopted: int, versions: list[dict[str, Any]]) -> tuple[Any, Any]:
-    """Return the title and the labels of a record; ``adopted`` is the version of its log at its leaf."""
+def shown_kind(record: dict[str, Any], adopted: int, versions: list[dict[str, Any]]) -> dict[str, Any]:
+    """Return the kind that a verdict shows; ``adopted`` is the version of the record's log at its leaf."""
     ordered = [*versions[adopted - 1 :], *reversed(versions[: adopted - 1])]
-    kind = next(filter(None, (fitting_kind(record, roster) for roster in ordered)))
-    return kind.get("title", {}), kind.get("labels", {})
+    return next(filter(None, (fitting_kind(record, roster) for roster in ordered)))
 
 
 def fits(record: dict[str, Any], leaf: dict[str, Any], roster: dict[str, Any]) -> bool:

@@ -45,7 +45,7 @@ def remaining(versions: list[dict[str, Any]]) -> set[str]:
     return names
 
 
-def parse_roster(raw: bytes) -> dict[str, Any]:
+def parse_json(raw: bytes) -> Any:
     def unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         need(len(dict(pairs)) == len(pairs))
         return dict(pairs)
@@ -66,8 +66,13 @@ def parse_roster(raw: bytes) -> dict[str, Any]:
         json.dumps(v, ensure_ascii=False).encode()
     except ValueError:
         raise Bad from None
+    return v
+
+
+def parse_roster(raw: bytes) -> dict[str, Any]:
+    v = parse_json(raw)
     need(type(v) is dict and set(v) - {"format"} == set(TOP))
-    need("format" not in v or is_int(v["format"], 2, 2))
+    need("format" not in v or is_int(v["format"], 2, 3))
     v.setdefault("format", 1)
     need(is_text(v["ledger"], NAME) and is_int(v["version"], 1, 10**6))
     need(v["prev"] is None if v["version"] == 1 else is_text(v["prev"], HEX32))

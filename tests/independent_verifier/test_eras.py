@@ -13,7 +13,7 @@ import pytest
 
 from ledger.errors import LedgerError
 from ledger.forks import evidence
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.origin import Head, Place
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash
 from tests.support.both_verifiers import agreed

@@ -21,7 +21,7 @@ from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.verify.ledger import verify
 from ledger.verify.report import Report, problem_report
-from pledger.dossier import archive, sources
+from pledger.audit import archive, sources
 from tests.docs import format_example
 from tests.independent_verifier import formats, verifier
 from tests.independent_verifier.record import parse_claim
@@ -42,7 +42,7 @@ MODULES = [
         "roster",
         "log",
         "tree",
-        "standing",
+        "fork_choice",
         "eras",
         "excerpt",
         "kinds",
@@ -397,8 +397,8 @@ def test_a_false_checkpoint_is_false_though_the_last_bundle_is_left_out() -> Non
     assert verifier.verify(files, world.ledger_id, "leaf")["verdict"] == "failed"
 
 
-@pytest.mark.parametrize("value", [b"1", b"3", b"true", b'"2"', b"null"])
-def test_the_only_number_of_a_format_is_2(value: bytes) -> None:
+@pytest.mark.parametrize("value", [b"1", b"4", b"true", b'"2"', b"null"])
+def test_the_number_of_a_format_is_2_or_3(value: bytes) -> None:
     world = World()
     raw = world.roster.raw.replace(b'"format": 2', b'"format": ' + value)
     files = {"roster/1.json": raw, "roster/1.note": world.signatures}

@@ -118,9 +118,9 @@ def judged_fairly(problem: Any, problems: list[Any], agents: list[AgencyReading]
     is_damaged |= any(log.has_false_line(cards) for agent in agents for log in agent.logs)
     knowing = 0
     for other in (agent for agent in agents if agent is not accused and agent.agency in newest["roots"]):
-        log = other.standing.log
+        log = other.fork_choice.log
         knowing += any(rule == "adopt.undecided" for rule, *_ in other.found) or bool(
-            log and pins_missing_card(log.whos[other.standing.end(log)], accused.agency, newest, cards)
+            log and pins_missing_card(log.whos[other.fork_choice.end(log)], accused.agency, newest, cards)
         )
     is_excused = (is_damaged and accused.opened_era > int(era)) or knowing >= f(len(newest["roots"]))
     return ("log.unsettled", origin, index, "bundle") if is_excused else problem
@@ -140,19 +140,19 @@ def available_cards(agents: list[AgencyReading]) -> dict[bytes, dict[str, Any]]:
 def outdated(agents: list[AgencyReading], versions: list[dict[str, Any]], cards: Any) -> set[str]:
     """Return the origins of the logs that are out of date."""
     logs = {
-        agent.standing.log: agent.standing
+        agent.fork_choice.log: agent.fork_choice
         for agent in agents
-        if agent.standing.log and agent.agency in versions[-1]["roots"]
+        if agent.fork_choice.log and agent.agency in versions[-1]["roots"]
     }
     found = set()
     for log in logs:
         newest = versions[-1]
         referring = 0
-        for branch, standing in logs.items():
-            if not pins_missing_card(branch.whos[standing.end(branch)], log.agency, newest, cards):
+        for branch, fork_choice in logs.items():
+            if not pins_missing_card(branch.whos[fork_choice.end(branch)], log.agency, newest, cards):
                 continue
             referring += 1
-            certified = standing.certified_size(branch)
+            certified = fork_choice.certified_size(branch)
             is_enough = certified > 0 and pins_missing_card(branch.whos[certified], log.agency, newest, cards)
             if is_enough or referring > f(len(newest["roots"])):
                 found.add(log.origin)

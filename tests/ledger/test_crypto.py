@@ -185,7 +185,7 @@ def test_secrets_of_another_length_are_malformed(length: int) -> None:
     with pytest.raises(Malformed):
         crypto.sealing_public_key(wrong)
     with pytest.raises(Malformed):
-        crypto.open_sealed(crypto.Sealed.REQUEST, wrong, bytes(64))
+        crypto.open_sealed(crypto.SealPurpose.REQUEST, wrong, bytes(64))
 
 
 def test_a_key_does_not_show_its_seed() -> None:
@@ -205,19 +205,19 @@ def test_sealing_keys_are_x25519() -> None:
 @given(st.binary(max_size=300))
 def test_sealed_bytes_open_with_the_recipients_secret(plaintext: bytes) -> None:
     recipient = crypto.sealing_public_key(SEED)
-    sealed = crypto.seal(crypto.Sealed.REQUEST, recipient, plaintext)
+    sealed = crypto.seal(crypto.SealPurpose.REQUEST, recipient, plaintext)
     assert len(sealed) == len(plaintext) + 48 and sealed != crypto.seal(
-        crypto.Sealed.REQUEST, recipient, plaintext
+        crypto.SealPurpose.REQUEST, recipient, plaintext
     )
-    assert crypto.open_sealed(crypto.Sealed.REQUEST, SEED, sealed) == plaintext
+    assert crypto.open_sealed(crypto.SealPurpose.REQUEST, SEED, sealed) == plaintext
 
 
-@pytest.mark.parametrize("use", crypto.Sealed)
-def test_bytes_sealed_for_one_use_open_for_no_other(use: crypto.Sealed) -> None:
+@pytest.mark.parametrize("use", crypto.SealPurpose)
+def test_bytes_sealed_for_one_use_open_for_no_other(use: crypto.SealPurpose) -> None:
     """A staff key opens answers and colleagues' files, and a node's key opens requests and submissions."""
     sealed = crypto.seal(use, crypto.sealing_public_key(SEED), b"a body")
     assert crypto.open_sealed(use, SEED, sealed) == b"a body"
-    for other in set(crypto.Sealed) - {use}:
+    for other in set(crypto.SealPurpose) - {use}:
         with pytest.raises(VerificationError):
             crypto.open_sealed(other, SEED, sealed)
 
@@ -228,21 +228,26 @@ def test_bytes_sealed_by_a_browser_open() -> None:
         "d769274c4dbb04ce1832a8ff73b665e1ce14762047a44a225c684b10e66ded5a4e21a1e9"
         "69747ea31b314b6f78b1a825d365d27bdae3"
     )
-    assert crypto.open_sealed(crypto.Sealed.REQUEST, SEED, bytes.fromhex(sealed)) == b"a body"
+    assert crypto.open_sealed(crypto.SealPurpose.REQUEST, SEED, bytes.fromhex(sealed)) == b"a body"
 
 
 def test_changed_sealed_bytes_do_not_open() -> None:
-    sealed = crypto.seal(crypto.Sealed.REQUEST, crypto.sealing_public_key(SEED), b"a body")
+    sealed = crypto.seal(crypto.SealPurpose.REQUEST, crypto.sealing_public_key(SEED), b"a body")
     assert (
-        accepted(lambda data: crypto.open_sealed(crypto.Sealed.REQUEST, SEED, data), truncated(sealed)) == []
+        accepted(lambda data: crypto.open_sealed(crypto.SealPurpose.REQUEST, SEED, data), truncated(sealed))
+        == []
     )
     assert (
-        accepted(lambda data: crypto.open_sealed(crypto.Sealed.REQUEST, SEED, data), extended(sealed)) == []
+        accepted(lambda data: crypto.open_sealed(crypto.SealPurpose.REQUEST, SEED, data), extended(sealed))
+        == []
     )
     # X25519 ignores the top bit of the sender's key; the message key, made from its bytes, does not.
-    assert accepted(lambda data: crypto.open_sealed(crypto.Sealed.REQUEST, SEED, data), flipped(sealed)) == []
+    assert (
+        accepted(lambda data: crypto.open_sealed(crypto.SealPurpose.REQUEST, SEED, data), flipped(sealed))
+        == []
+    )
     with pytest.raises(VerificationError):
-        crypto.open_sealed(crypto.Sealed.REQUEST, bytes(32), sealed)
+        crypto.open_sealed(crypto.SealPurpose.REQUEST, bytes(32), sealed)
 
 
 @pytest.mark.parametrize(
@@ -250,7 +255,7 @@ def test_changed_sealed_bytes_do_not_open() -> None:
 )
 def test_nothing_is_sealed_to_a_key_that_anybody_opens(recipient: bytes) -> None:
     with pytest.raises(Malformed):
-        crypto.seal(crypto.Sealed.REQUEST, recipient, b"a body")
+        crypto.seal(crypto.SealPurpose.REQUEST, recipient, b"a body")
 
 
 def test_a_signing_key_converts_to_a_sealing_key() -> None:
@@ -260,7 +265,7 @@ def test_a_signing_key_converts_to_a_sealing_key() -> None:
     assert crypto.sealing_public_key(secret) == recipient
     assert (
         crypto.open_sealed(
-            crypto.Sealed.REQUEST, secret, crypto.seal(crypto.Sealed.REQUEST, recipient, b"for you")
+            crypto.SealPurpose.REQUEST, secret, crypto.seal(crypto.SealPurpose.REQUEST, recipient, b"for you")
         )
         == b"for you"
     )

@@ -12,7 +12,7 @@ from ledger.rules import RULES, check_none, in_order, violation
 from tests.support.source_texts import ROOT
 
 ATTACKED_ELSEWHERE = {
-    "zip.layout": "a ZIP's members and layout: tests of pledger.dossier.archive and sources",
+    "zip.layout": "a ZIP's members and layout: tests of pledger.audit.archive and sources",
     "record.form": "records as they are submitted or presented: the node's door, ledger.proofs.record_proof",
     "record.root": "records against the signed root: the node's door",
     "scope.opening": "a scope against its commitment: the node's door",
@@ -20,6 +20,7 @@ ATTACKED_ELSEWHERE = {
     "record.disputed": "a certified record whose key was stolen: the forger's stories",
     "record.withdrawn": "a record with an ending: the forger's stories",
     "record.replaced": "a record with an ending: the forger's stories",
+    "record.expired": "a record whose last day has passed: cli.commands.auditor.test_verify_expired",
 }
 """Rules that are checked where record bodies come in, and whose attacks stand in other tests."""
 

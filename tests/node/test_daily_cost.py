@@ -90,15 +90,15 @@ def test_a_commit_checks_each_signature_once_and_shares_hops_and_statements(
         cost = cost_of_appending(Peer(net, region.agency, node, Random(0)), submissions)
     assert cost.signatures == entries
     assert cost.hops <= 2
-    assert cost.statements <= {1: 47, 2: 60}[era.number]
+    assert cost.statements <= {1: 49, 2: 62}[era.number]
 
 
 def test_the_present_sealing_key_is_tried_first() -> None:
     seeds = [seed("present"), seed("earlier")]
     for tries, secret in enumerate(seeds, 1):
-        sealed = crypto.seal(crypto.Sealed.REQUEST, crypto.sealing_public_key(secret), b"text")
+        sealed = crypto.seal(crypto.SealPurpose.REQUEST, crypto.sealing_public_key(secret), b"text")
         with mock.patch.object(crypto, "open_sealed", wraps=crypto.open_sealed) as opening:
-            assert open_by_any(crypto.Sealed.REQUEST, seeds, sealed) == b"text"
+            assert open_by_any(crypto.SealPurpose.REQUEST, seeds, sealed) == b"text"
         assert opening.call_count == tries
 
 

@@ -257,7 +257,8 @@ def test_a_year_of_the_register_and_its_mistakes_is_in_russian(home: Path) -> No
         result = typed(home, *line.replace("ENTRY", last).split("\n"))
         assert result.exit_code == code, result.output
         said = list(filter(str.strip, result.output.splitlines()))
-        assert said and all(map(has_cyrillic, said)), result.output
+        prose = [line for line in said if not line.startswith("   pledger ")]
+        assert prose and all(map(has_cyrillic, prose)), result.output
 
 
 def test_json_has_the_same_keys_and_codes_in_both_languages(home: Path) -> None:

@@ -23,7 +23,7 @@ REMOVED = [
 
 def test_the_changelog_names_each_removed_name() -> None:
     changelog = (REPOSITORY / "CHANGELOG.md").read_text("utf-8")
-    sections = re.findall(r"(?s)### (?:Removed|What the next release will remove)(.*?)(?=\n##)", changelog)
+    sections = re.findall(r"(?s)### Removed(.*?)(?=\n##)", changelog)
     for line in (*REMOVED, *DROPPED_RULES):
         name = line.split()[-1] if " --" in line else line
         assert f"{name}`" in "".join(sections), line

@@ -1,4 +1,4 @@
-"""What is older than release 0.5.0 is refused with advice, and stays as it is."""
+"""What is older than release 0.6.0 is refused with advice, and stays as it is."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from tests.support.office_client import OfficeClient
 
 pytestmark = pytest.mark.slow
 
-ADVICE = "with release 0.5.0 first"
-NODE_BACKUP = "backups/district-2026-12-30-080009.backup"
-WORKSPACE_BACKUP = "backups/oakfield-203b9195-2026-12-30-080008.pledger-backup"
+ADVICE = "with release 0.6.0 first"
+NODE_BACKUP = "backups/district-2026-12-28-080013.backup"
+WORKSPACE_BACKUP = "backups/oakfield-3277c94b-2026-12-28-080013.pledger-backup"
 
 
 @pytest.fixture
 def people(tmp_path: Path) -> Iterator[People]:
-    """Yield the people of release 0.4.0, and assert afterwards that their files have not changed."""
+    """Yield the people of release 0.5.0, and assert afterwards that their files have not changed."""
 
     def files() -> dict[str, str]:
         hashes = file_hashes(tmp_path)
@@ -34,7 +34,7 @@ def people(tmp_path: Path) -> Iterator[People]:
             name: digest for name, digest in hashes.items() if not name.endswith(("-wal", "-shm", ".lock"))
         }
 
-    with Release(HERE / "0.4.0").unpacked(tmp_path / "copy", is_upgraded=False) as unpacked:
+    with Release(HERE / "0.5.0").unpacked(tmp_path / "copy", is_upgraded=False) as unpacked:
         before = files()
         yield unpacked
         assert files() == before

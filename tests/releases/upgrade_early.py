@@ -1,6 +1,6 @@
-"""Lets release 0.5.0 upgrade the folders of the earlier releases, and keeps the files that it has changed.
+"""Lets release 0.6.0 upgrade the folders of the earlier releases, and keeps the files that it has changed.
 
-This has written the folder ``through_0_5_0``. It needs the code and the fixtures of 0.5.0, so run it in a
+This has written the folder ``through_0_6_0``. It needs the code and the fixtures of 0.6.0, so run it in a
 checkout of that release::
 
     .venv/bin/python - TARGET < THIS_FILE
@@ -21,12 +21,13 @@ from node.directory.stored_passphrase import read_stored_passphrase
 from node.service.node import open_node
 from pledger.workspace.store.folder import open_workspace
 from tests.releases.people import AGENCIES, People
-from tests.releases.release import RELEASES, file_hashes
+from tests.releases.release import RELEASES, UPGRADED, file_hashes
 
 
 def main(target: Path) -> None:
-    """Write a folder for each release before 0.5.0 into ``target``."""
-    for release in RELEASES[:4]:
+    """Write a folder for each release before 0.6.0 into ``target``."""
+    shutil.copytree(UPGRADED, target)  # the changes of the upgrades before
+    for release in RELEASES[:-1]:
         with tempfile.TemporaryDirectory() as scratch, release.unpacked(Path(scratch, "copy")) as people:
             before = file_hashes(people.folder)
             _upgrade(people)

@@ -127,6 +127,7 @@ def _summary(request: Request, response: Response) -> str:
     """Return as much of an answer's body as is the same in each run of a seed."""
     if response.status >= 400:  # a refusal may name a path of this run
         return "-"
-    if request.path in (PUSH_PATH, FETCH_PATH):  # HPKE draws its own randomness for each segment
+    # HPKE draws its own randomness for each segment, and a status may name a path too.
+    if request.path in (PUSH_PATH, FETCH_PATH, "/v1/status"):
         return str(len(response.body))
     return f"{len(response.body)}/{zlib.crc32(response.body):08x}"

@@ -10,7 +10,7 @@ from typing import Any
 from unittest.mock import patch
 
 from ledger.crypto import SignedMessage, is_signature
-from ledger.governance.events import parse_governance
+from ledger.governance.public_records import parse_governance
 from ledger.governance.roster import parse_roster
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.checkpoint import parse_checkpoint

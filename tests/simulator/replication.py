@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Iterator
 
 from ledger.errors import LedgerError
-from node.service.folder import ERASURES_FILE
+from node.service.file_inventory import ERASURES_FILE
 from node.service.node import Node
 from pledger.protocol.environment import HOUR_MS
 from tests.simulator.host import Host

@@ -18,7 +18,7 @@ from ledger.verify.trust import TrustedSource
 from tests.independent_verifier import record
 from tests.independent_verifier.excerpt import Excerpt, Joined
 from tests.independent_verifier.formats import Bad
-from tests.independent_verifier.kinds import wording
+from tests.independent_verifier.kinds import shown_kind
 from tests.independent_verifier.roster import parse_roster
 
 ID_BYTES = 32
@@ -100,4 +100,5 @@ class BothJudges(OurJudge):
     def _their_wording(self, claim: record.Claim) -> tuple[object, object]:
         log = self._theirs[0] if len(self._theirs) == 1 else Joined(self._theirs)
         leaf = next(leaf for leaf in log.leaves if leaf["id"] == claim.entry_id)
-        return wording(claim.record, leaf["who"].roster["version"], log.versions)
+        kind = shown_kind(claim.record, leaf["who"].roster["version"], log.versions)
+        return kind.get("title", {}), kind.get("labels", {})

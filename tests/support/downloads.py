@@ -8,8 +8,8 @@ from collections.abc import Iterable, Sequence
 
 import openpyxl
 
+from pledger.column_mapping.downloads import KIND, header_of, title_of_kind
 from pledger.i18n import Language, in_language
-from pledger.imports.downloads import KIND, header_of, title_of_kind
 from pledger.spoken import texts
 
 

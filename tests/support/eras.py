@@ -1,4 +1,4 @@
-"""Runs a test of costs twice: in a log's first era, and after a repair."""
+"""Runs a test of costs twice: in a log's first era and, among the long tests, after a repair."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from dataclasses import dataclass
 import pytest
 
 from node.directory.opening_file import save_era_opening
-from node.reconcile import repair
-from node.service.folder import NODE_KEY_FILE
+from node.reconcile import new_era
+from node.service.file_inventory import NODE_KEY_FILE
 from pledger.base.keyfile import read_key_file, write_key_file
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.forked_logs import reopened
@@ -36,10 +36,10 @@ class Era:
         path.unlink()
         write_key_file(path, agency.name, secrets, PASSPHRASE, os.urandom)
         node.own.keyring.add(secrets)
-        changes = repair.EraChanges(log_key=key(f"{agency.name} log.2").public_key, reason_code="key_lost")
+        changes = new_era.EraChanges(log_key=key(f"{agency.name} log.2").public_key, reason_code="key_lost")
         state = node.own.sequencer.state
-        planned = repair.plan(node.witnessing.cosignature_history, state.origin, state.hour, changes)
-        opening = repair.sign_draft(repair.format_draft(planned), key(f"{agency.name} root"))
+        planned = new_era.plan(node.witnessing.cosignature_history, state.origin, state.hour, changes)
+        opening = new_era.sign_draft(new_era.format_draft(planned), key(f"{agency.name} root"))
         save_era_opening(agency.directory, opening)
         assert node.eras.look_for_opening() and node.eras.open_waiting_era()
         assert node.own.origin.era == self.number
@@ -61,6 +61,10 @@ class Era:
         return log if self.number == 1 else reopened([log], hour=log.state.hour, reason_code="key_lost")
 
 
-@pytest.fixture(params=[1, 2], ids="era{}".format, scope="module")
+@pytest.fixture(
+    params=[1, pytest.param(2, marks=[pytest.mark.slow, pytest.mark.long])],
+    ids="era{}".format,
+    scope="module",
+)
 def era(request: pytest.FixtureRequest) -> Era:
     return Era(request.param)

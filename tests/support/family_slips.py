@@ -17,8 +17,7 @@ from ledger.json_reader import Json
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.slip import draw_digits, family_key, slip_key
 from pledger.client.http_client import HttpClient
-from pledger.protocol.messages import Procedure
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import Procedure, fetch_json
 from pledger.protocol.signed_request import Asker
 from pledger.workspace.families.forms import consent_text
 from pledger.workspace.families.shares import SharingTerms

@@ -10,6 +10,7 @@ from typing import Any
 from ledger.crypto import Signer, verify_many
 from ledger.entry import Entry, sign_public
 from ledger.forks.branches import Branches
+from ledger.forks.fork_choice import ForkChoice, ProvenBranch, fork_choice_of, limits_of
 from ledger.forks.repair import (
     BranchFacts,
     OpeningPlan,
@@ -19,11 +20,10 @@ from ledger.forks.repair import (
     opening_leaves,
     plan_opening,
 )
-from ledger.forks.standing import ProvenBranch, Standing, limits_of, standing_of
-from ledger.governance.events import Adopt, Card, Reconcile, Revoke
+from ledger.governance.public_records import Adopt, Card, Reconcile, Revoke
 from ledger.governance.roster import LogEnd
+from ledger.log.chain import ChainState, extend, head_of, open_era, reconcile_of
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import ChainState, extend, head_of, open_era, reconcile_of
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, root_at
 from tests.support.memory_ledger import HOUR, Log, World, record
@@ -103,8 +103,8 @@ def branches_of(logs: Iterable[Log]) -> Branches:
     return Branches(map(MemoryBranch, logs))
 
 
-def standing_with(logs: Sequence[Log], certified: Sequence[Head] = ()) -> Standing[MemoryBranch]:
-    """Return the standing of these branches under their world's rosters, if these states are certified."""
+def fork_choice_with(logs: Sequence[Log], certified: Sequence[Head] = ()) -> ForkChoice[MemoryBranch]:
+    """Return the fork choice of these branches under their world's rosters, if these states are certified."""
 
     def proven(log: Log) -> ProvenBranch[MemoryBranch]:
         branch = MemoryBranch(log)
@@ -118,7 +118,7 @@ def standing_with(logs: Sequence[Log], certified: Sequence[Head] = ()) -> Standi
         )
 
     rosters = [roster for roster, _ in logs[0].world.versions]
-    return standing_of(limits_of(rosters, logs[0].agency), [proven(log) for log in logs])
+    return fork_choice_of(limits_of(rosters, logs[0].agency), [proven(log) for log in logs])
 
 
 def replace_root(log: Log, end: Head, next_era: int, root: str = "root 2") -> None:

@@ -10,7 +10,7 @@ from ledger import codec
 from ledger.crypto import is_signature
 from ledger.entry import Entry
 from ledger.governance.authorization import GRANTS_OF_KEY_MAX
-from ledger.governance.events import Erasure, Revoke, format_governance
+from ledger.governance.public_records import Erasure, Revoke, format_governance
 from ledger.log.leaf import HOUR_MAX
 from ledger.origin import Head, Place
 from ledger.tlog.merkle import EMPTY_ROOT

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ledger.forks.evidence import prove_fork
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.governance.roster import LogEnd
 from ledger.origin import Head, Place
 from ledger.tlog.merkle import leaf_hash

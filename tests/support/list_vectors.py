@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from pledger.column_mapping.questions import SchoolData
+from pledger.column_mapping.subjects import Subjects
 from pledger.drafts.names import KnownPupil, PupilFinder
-from pledger.imports.questions import SchoolData
-from pledger.imports.subjects import Subjects
 from tests.support.list_files import RECORD_SCHEMA
 
 LISTS = Path(__file__).parents[1] / "vectors" / "lists"

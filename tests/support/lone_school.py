@@ -20,7 +20,7 @@ SOLE_AGENCY = "Only one agency keeps this ledger, so nobody else confirms its re
 _CODE = re.compile(r"(?i:clerk|mbou|upravlenie)\S*|\b[a-z]+_[a-z_]+\b|\b(?=\d*[a-f])[0-9a-f]{8,}\b")
 _TO_COPY = re.compile(r"https?://\S+|\S*/\S+/\S*|\S+\.(?:xlsx|csv|zip)")
 _ANSWERS = {
-    "class": "kind=enrolment date=2026-09-01 entry_type=next_year "
+    "class": "kind=enrolment date=2026-09-01 entry_type=next_year ignore=A,D "
     "class_level:5А=5 class_level:5Б=5 class_level:9А=9 class_level:11А=11",
     "marks": "kind=subject_result school_year=2026/2027 term=q1 scale=ru5",
     "years": "kind=subject_result term=year scale=ru5",

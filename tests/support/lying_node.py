@@ -7,8 +7,8 @@ from contextlib import contextmanager
 
 import pytest
 
+from node.records.store.bodies import BodyStore
 from node.records.store.eraser import Eraser
-from node.records.store.records import BodyStore
 from node.records.sync.news_cursor import NewsCursors
 
 

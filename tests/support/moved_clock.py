@@ -28,6 +28,10 @@ class MovedClock:
         patch.setattr(time, "time", lambda: time_s() + self._offset_s)
         self._advance(0, DAY_S + (DAY_S // 2 - int(time_s())) % DAY_S)
 
+    def set_to(self, time_s: int) -> None:
+        """Set the clock, and leave the nodes as they are."""
+        self._offset_s += time_s - int(time.time())
+
     def later(self, days: int) -> None:
         """Let days pass. The node writes the families' requests into its log, and destroys what is due."""
         if days:

@@ -37,10 +37,10 @@ def _found(pattern: str, *globs: str) -> list[str]:
     return sorted({word for path in paths for word in re.findall(pattern, path.read_text(encoding="utf-8"))})
 
 
-_SOURCES = ("pledger/**/*.py", "pledger/*.toml", "cli/**/*.py", "cli/**/*.html", "node/web/*.js")
+_SOURCES = ("pledger/**/*.py", "pledger/*.toml", "cli/**/*.py", "cli/**/*.html", "node/pages/*.js")
 _IN_QUOTES = '"([a-z][a-z0-9_]{0,39})"'
 ALL_NAMES = _found(_IN_QUOTES, *_SOURCES)
-IMPORT_NAMES = _found(_IN_QUOTES, "pledger/imports/*.py", "pledger/workspace/importing/*.py")
+IMPORT_NAMES = _found(_IN_QUOTES, "pledger/column_mapping/*.py", "pledger/workspace/importing/*.py")
 ATTRIBUTES = [
     "constructor",
     "length",
@@ -85,7 +85,8 @@ _words = st.sampled_from(LABELS) | st.sampled_from(_found('"([A-Z][a-z ]{2,30})"
 _languages = st.sampled_from(["en", "ru", "fr", "fil"])
 _texts = _words | st.dictionaries(_languages, _words, min_size=1)
 _choices = st.fixed_dictionaries({"choices": st.lists(st.sampled_from(CHOICES), min_size=1, max_size=7)})
-_forms = _choices | st.sampled_from([{}, {"date": True}, {"range": [1, 5]}, {"range": [0, NUMBER_MAX]}])
+_ranges = [{"range": bounds} for bounds in ([1, 5], [0, NUMBER_MAX], [1.0, 7.0], [0.125, 999_999.875])]
+_forms = _choices | st.sampled_from([{}, {"date": True}, *_ranges])
 _rights = st.lists(st.sampled_from(["examiner", "coach for admission", "deputy_head"]), unique=True)
 
 
@@ -147,6 +148,8 @@ def mended(file: Table, present: Table | None = None) -> tuple[Table, Table]:
             assert re.match(r"kinds(\.\w|: a ledger has room)", mistake), mistake
             assume(mistake.startswith("kinds."))
             _take_out(file["kinds"], re.split("[: ]", mistake)[0].split(".")[1:])
+        # A new title may equal that of a kind which only the present schema has.
+        assume(file != before or not (present and all("has this title too" in one for one in mistakes)))
         assert file != before, f"the file has none of these keys: {mistakes}"
         assume(file["kinds"])
 
@@ -185,6 +188,9 @@ def _values(part: Mapping[str, Any]) -> st.SearchStrategy[Any]:
         return st.sampled_from(part["enum"])
     if part["type"] == "integer":
         return st.integers(part["minimum"], part["maximum"])
+    if part.get("format") == "decimal":
+        least, most = part["formatMinimum"], part["formatMaximum"]
+        return st.decimals(least, most, places=len(least.split(".")[1])).map(str)
     if part.get("format") == "date":
         return st.dates(datetime.date(2000, 9, 1), datetime.date(2026, 12, 1)).map(str)
     return st.sampled_from([line for line in LINES if len(line) <= part["maxLength"]])

@@ -41,7 +41,7 @@ class Remedy:
 
     def type(self, start: str, nodes: Nodes | None = None, **blanks: object) -> None:
         """Type the advised line that begins with ``start``, fill in its blanks, and answer yes."""
-        line = self.quote(rf"{start}.*?(?=[.,;] |$)")
+        line = self.quote(rf"(?m){start}.*?(?=[.,;] |$)")
         if f"{STOP}, then: {line}" in self.advice:
             assert nodes is not None
             stop(nodes, self.agency)

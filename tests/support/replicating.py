@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 from node.partners import segments
-from node.partners.reports import PartnerReport
 from node.partners.segments import Header, SegmentFolder
 from node.service.node import Node
 from pledger.protocol.environment import HOUR_MS
+from pledger.protocol.status import PartnerReport
 from tests.support.agencies import mark
 from tests.support.links import OF_FAMILY, LinkReader, terms
 from tests.support.memory_ledger import key, seed
@@ -171,7 +171,7 @@ def three(tmp_path: Path) -> Iterator[Replicating]:
         yield made
 
 
-@pytest.fixture(params=["sqlite", "postgres"])
+@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.slow)])
 def on_each_database(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Replicating]:
     server = request.getfixturevalue("postgres") if request.param == "postgres" else None
     with replicating(tmp_path, server) as made:

@@ -15,7 +15,7 @@ from ledger.records.requests import MS_PER_DAY, PAPER, Envelope, request_value
 from node.records.family.families import record_of
 from node.records.family.paper import _salts_of
 from pledger.protocol.environment import HOUR_MS
-from pledger.protocol.restore import Resend, StaffRequest
+from pledger.protocol.resend import Resend, StaffRequest
 from pledger.protocol.signed_request import OfStaff, send_signed, sign_as
 from tests.support.school import Staff
 

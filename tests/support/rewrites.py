@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.governance.roster import LogEnd
-from ledger.log.state import head_of
+from ledger.log.chain import head_of
 from tests.support.forked_logs import cut, dishonest, era_after, forked, nothing, reopened, work
 from tests.support.ledger_files import certified, ended_at, pinned, tree
 from tests.support.memory_ledger import Files

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from ledger.crypto import SigningKey
-from ledger.records.slip import share_mark, share_of
+from ledger.records.slip import share_of, share_tag
 from pledger.protocol.messages import ProblemDocument
 from pledger.protocol.signed_request import Query, ask_query
 from tests.support.agencies import Agency
@@ -72,7 +72,7 @@ class SharingLedger:
     def allow(self, number: str = NUMBER, **changes: Any) -> bytes:
         """Share Anna's marks, and return the hash of the consent."""
         share = share_of(number, self.school.agency.world.ledger_id, "district")
-        terms = TERMS | {"kinds": ["subject_result"], "share": share_mark(share)} | changes
+        terms = TERMS | {"kinds": ["subject_result"], "share": share_tag(share)} | changes
         given = self.parent.ask("allow", **terms)
         assert isinstance(given, dict), given
         return bytes(given["record"])

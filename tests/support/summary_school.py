@@ -11,7 +11,7 @@ from typing import Any
 from ledger.crypto import SigningKey
 from ledger.errors import Violation
 from ledger.governance.authorization import Author, judge_author
-from ledger.governance.events import parse_scope
+from ledger.governance.public_records import parse_scope
 from ledger.records.portfolio import (
     Portfolio,
     RecordAuthor,
@@ -23,11 +23,11 @@ from ledger.records.portfolio import (
 )
 from ledger.records.record import Record, make_record
 from node.directory.opening_file import save_era_opening
-from node.reconcile import repair
+from node.reconcile import new_era
 from node.records.intake.admission import Admission
 from node.records.intake.pupils import SUMMARY_FORM
+from node.records.store.bodies import BodyStore
 from node.records.store.datakeys import KeyStore
-from node.records.store.records import BodyStore
 from node.service.node import Node
 from pledger.protocol.messages import Response, parse_problem
 from pledger.protocol.submission import Submission
@@ -70,12 +70,12 @@ class SummarySchool(LocalAgency):
         """Go on in a later era, which keeps all that is in the log."""
         self.era += 1
         node, log_key = self.node, key(f"{self.agency.name} log.{self.era}").public_key
-        changes = repair.EraChanges(log_key=log_key, reason_code="key_stolen")
-        draft = repair.format_draft(
-            repair.plan(node.witnessing.cosignature_history, node.own.origin, HOUR, changes)
+        changes = new_era.EraChanges(log_key=log_key, reason_code="key_stolen")
+        draft = new_era.format_draft(
+            new_era.plan(node.witnessing.cosignature_history, node.own.origin, HOUR, changes)
         )
         root = SigningKey(seed(f"{self.agency.name} root"))
-        save_era_opening(self.agency.directory, repair.sign_draft(draft, root))
+        save_era_opening(self.agency.directory, new_era.sign_draft(draft, root))
         self.restart()
         assert self.node.eras.open_waiting_era() and self.node.own.origin.era == self.era
 
@@ -112,7 +112,7 @@ class SummarySchool(LocalAgency):
         pseudonym, moved = portfolio_of(pupil), self.node.contents.moved
         tag = self.keys.pseudonym_tag(pseudonym)
         row = self.bodies.summaries.read([tag]).get(tag, b"")
-        return row if row.startswith(SUMMARY_FORM + (moved.mark() if moved else b"") + pseudonym) else b""
+        return row if row.startswith(SUMMARY_FORM + (moved.revision() if moved else b"") + pseudonym) else b""
 
     @property
     def admission(self) -> Admission:

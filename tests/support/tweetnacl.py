@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from node.admin.server.tweetnacl import plan_tweetnacl
-from node.web import tweetnacl
+from node.pages import tweetnacl
 
 
 @pytest.fixture

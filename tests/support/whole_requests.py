@@ -5,7 +5,7 @@ from dataclasses import fields
 from node.api import routes
 from node.records.actions import action_named
 from node.records.records import Records
-from node.turns import finish
+from node.scheduler import finish
 from pledger.protocol.messages import Response
 from pledger.protocol.signed_request import SignedRequest, parse_request_envelope
 

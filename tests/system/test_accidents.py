@@ -165,7 +165,7 @@ def test_an_agency_that_leaves(drill: Drill) -> None:
     check_readable(drill.region)
     drill.backup()
     drill.dead_disk()
-    check_mended(drill, era=1, commands=3)
+    check_mended(drill, era=1, commands=4)
     printed = "".join(drill.region.transcript)
     assert "This is final" in printed and "has left permanently: ask" in printed
 

@@ -8,10 +8,8 @@ from __future__ import annotations
 import datetime
 import os
 import shutil
-import time
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
-from functools import partial
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -22,117 +20,35 @@ from ledger.days import day_number
 from ledger.origin import Place
 from ledger.records import family
 from ledger.records.erasure import ErasureProof
-from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
-from ledger.records.rights import mark_of
+from ledger.records.requests import MS_PER_DAY, slip_id
+from ledger.records.rights import school_prefix
 from ledger.records.slip import link_key, slip_key
 from node.records.store.losses import Loss, Losses
+from node.scheduler import finish
 from node.service.node import Node
-from node.turns import finish
-from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Procedure
-from pledger.protocol.restore import RESENT_MAX
-from pledger.protocol.signed_request import Asker, OfStaff, ask_erasure_proofs, ask_staff, sign_as
+from pledger.protocol.resend import RESENT_MAX
+from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, sign_as
 from pledger.workspace.backup.save import make_backup
 from pledger.workspace.families import shares as sharing
-from pledger.workspace.families.forms import EnteredRequest, countersign, enter, find_waiting
+from pledger.workspace.families.forms import EnteredRequest, countersign, find_waiting
 from pledger.workspace.families.slips import make_certificate, make_slips
 from pledger.workspace.store.hidden import HIDDEN, SHOWN_AGAIN
 from pledger.workspace.sync.family_news import LOSS_REPORT
-from pledger.workspace.sync.node_recovery import REQUESTS
-from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
+from pledger.workspace.sync.resend import REQUESTS
+from tests.support.agencies import Nodes, wait_for
 from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant, stopped_node
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.going_back import DatabaseCopy
 from tests.support.office_client import unlocked_office
-from tests.support.operator_commands import ask, back_up, destroy_left_overs, founded
+from tests.support.operator_commands import ask, founded
 from tests.support.postgres_server import PostgresServer
 from tests.support.pupil_changes import at_work
-from tests.support.rest import at_rest
+from tests.support.served_district import ALENA, MARKS, TIKHON, District, catch_up, kinds_seen, today
 
 pytestmark = pytest.mark.slow
 
-ALENA, TIKHON = "7a-01", "7a-02"
-MARKS = {"kinds": ["subject_result"], "period": ""}
 THREE = ("centre", "district", "sport")
-
-
-def today() -> datetime.date:
-    return datetime.datetime.now(datetime.UTC).date()
-
-
-@dataclass
-class District:
-    """A served agency with a clerk, a class with marks, and two parents who have opened their slips."""
-
-    agency: Agency
-    nodes: Nodes
-    clerk: Clerk = field(init=False)
-    node: ServedNode = field(init=False)
-
-    def __post_init__(self) -> None:
-        self.serve()
-        grant(self.agency, "clerk")
-        self.clerk = clerk_of(self.agency, self.agency.directory.with_name("clerk"))
-        self.clerk.enrol()
-        self.clerk.ask("import", "--yes", self.clerk.file("marks.csv", RESULTS))
-        self.mother, self.father = (slip.open() for slip in slips_of(self.clerk, ALENA, TIKHON))
-        self.marks = [self.mother.record("subject_result")]
-
-    def serve(self) -> None:
-        self.node = self.nodes.serve(self.agency)
-        at_rest([self.node])
-
-    def back_up(self, name: str = "night") -> tuple[object, ...]:
-        return back_up(self.agency, self.agency.directory.with_name(name))
-
-    def restore(self, command: tuple[object, ...]) -> None:
-        """Restore a backup after the loss of the disk, and so of the list of the newest erasures."""
-        self.node.stop()
-        (self.agency.directory / "keys" / "erased.txt").unlink(missing_ok=True)
-        ask(*command)
-        destroy_left_overs(self.agency)
-        self.serve()
-
-    def enter(self, local_id: str, name: str, by: Clerk | None = None, **arguments: Any) -> EnteredRequest:
-        with at_work(by or self.clerk) as session:
-            return enter(session, session.known_pupil(local_id), name, **arguments)
-
-    def form(self, local_id: str, action: str, arguments: dict[str, Any], **by: Clerk) -> EnteredRequest:
-        form = {"scan": os.urandom(32), "signed_on": today().isoformat(), "slip": ""}
-        return self.enter(local_id, PAPER, action=action, arguments=arguments, **form, **by)
-
-    def bar_father(self, by: Clerk | None = None) -> None:
-        self.enter(
-            TIKHON, "end_slip", by, slip=slip_id(slip_key(self.father.seed).public_key), reason="court"
-        )
-
-    def waiting_schools(self) -> list[str]:
-        """Return what the doctor says about schools that wait."""
-        findings = ask("node", "doctor", "--dir", self.agency.directory, code=None)["findings"]
-        return [finding["detail"] for finding in findings if finding["state"] == "schools_wait"]
-
-    def destroy_now(self) -> None:
-        """Let the node carry out the erasure that was just asked for, as if a week had passed."""
-        with stopped_node(self.agency, self.nodes) as node:
-            with node.stores.database.transaction():
-                node.stores.journal.set_entry_made(0)  # the hourly entry is due
-            node.records.enter_journal(int(time.time() * 1000))
-            assert finish(node.records.requests.families.erase_due(day_number(today()) + 7)) == 1
-        self.serve()
-
-    def proof_about(self, local_id: str) -> ErasureProof:
-        """Fetch the proof of an erasure, without keeping it in the workspace."""
-        with at_work(self.clerk) as session:
-            [proof] = session.ask(partial(ask_erasure_proofs, [session.known_pupil(local_id).pseudonym]))
-        return proof
-
-    def marks_in_a_week(self) -> set[str]:
-        """Stop all nodes, let this node work eight days later, and return the states of Alena's marks."""
-        with stopped_node(self.agency, self.nodes) as node:
-            later_ms = int(time.time() * 1000) + 8 * MS_PER_DAY
-            node.records.enter_journal(later_ms)
-            node.records.enter_journal(later_ms + HOUR_MS)
-            return {node.stores.bodies.state(mark) for mark in self.marks}
 
 
 @pytest.fixture
@@ -143,15 +59,6 @@ def district(tmp_path: Path, nodes: Nodes) -> District:
 def confirm(colleague: Clerk, entered: EnteredRequest) -> bytes:
     with at_work(colleague) as session:
         return countersign(session, find_waiting(session, entered.number)).record
-
-
-def catch_up(*clerks: Clerk) -> None:
-    for clerk in clerks:
-        clerk.type("outbox", "send")
-
-
-def kinds_seen(slip: HeldSlip) -> set[str]:
-    return {record["kind"] for record in slip.ask("see").get("records", ())}
 
 
 def assert_waits(slip: HeldSlip, name: str, arguments: dict[str, Any], **signer: Any) -> None:
@@ -262,7 +169,7 @@ def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(dis
     with stopped_node(district.agency, district.nodes) as node:
         add_proof(node, proof, days=30, since=2)  # the backup would know the request
         add_proof(node, proof, days=6, since=0)  # the family could still take the request back
-        finish(node.records.requests.repeated_erasures.apply_kept({mark_of("school-1")}))
+        finish(node.records.requests.repeated_erasures.apply_kept({school_prefix("school-1")}))
         assert node.stores.bodies.state(mark) == "held"
         add_proof(node, proof, days=7, since=0)
         assert node.stores.bodies.state(mark) == "erased"
@@ -306,7 +213,7 @@ def test_a_school_that_a_known_clerk_takes_over_later_does_not_wait(district: Di
     grant(district.agency, "clerk", unit="school-2")
     catch_up(district.clerk)
     with stopped_node(district.agency, district.nodes) as node:
-        assert not node.stores.losses.is_waiting(mark_of("school-2"))
+        assert not node.stores.losses.is_waiting(school_prefix("school-2"))
 
 
 def test_staff_are_told_the_way_out_if_the_same_backup_is_restored_twice(district: District) -> None:
@@ -414,6 +321,13 @@ def test_forms_and_slips_come_back_from_several_computers_in_any_order(district:
     assert len(district.mother.ask("see")["keys"]) == 2
     assert not any(record["is_hidden"] for record in district.father.ask("see")["records"])
     assert slips[0].ask("slip_state", signer=slip_key(slips[0].seed))["state"] == "ended"
+
+
+def test_the_notice_begins_by_saying_that_the_records_are_safe(district: District) -> None:
+    district.restore(district.back_up())
+    with unlocked_office(district.clerk.home) as office:
+        wait_for(lambda: "are safe" in office.get("classes"), "the check of the receipts")
+        assert office.text.index("are safe") < office.text.index("are paused") < office.text.index("restored")
 
 
 def test_two_staff_confirm_the_list_of_slips_if_a_computer_is_lost(district: District) -> None:

@@ -13,8 +13,8 @@ from ledger.governance.quorum import is_certified_by_cards, parse_card_entries
 from ledger.tlog.note import parse_note
 from ledger.tlog.proof import parse_proof
 from ledger.verify.ledger import verify
+from pledger.audit.sources import HttpSource
 from pledger.client.http_client import HttpClient
-from pledger.dossier.sources import HttpSource
 from pledger.protocol.procedures import fetch_cards, fetch_receipt
 from tests.independent_verifier import formats
 from tests.independent_verifier.tree import split_bundle

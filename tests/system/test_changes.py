@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from ledger.governance.events import Revoke
-from ledger.log.state import extend, open_log
+from ledger.governance.public_records import Revoke
+from ledger.log.chain import extend, open_log
 from ledger.origin import Place
 from ledger.verify.ledger import verify
 from tests.simulator.remembered import worked_out_once
@@ -76,7 +76,7 @@ def staff_revoked() -> ChangedWorld:
     put(log, log.grant("clerk"), by="registrar")
     write(log)
     revoked = {7: ("author.revoked",), 9: ("grant.key",), 10: ("author.revoked",)}
-    return ChangedWorld(world, "sport", revoked, ("since index 5 of era 1 are suspect",))
+    return ChangedWorld(world, "sport", revoked, ("since sport/1/5 are suspect",))
 
 
 def registrar_replaced() -> ChangedWorld:
@@ -95,7 +95,7 @@ def registrar_replaced() -> ChangedWorld:
     put(log, log.grant("friend"), by="registrar")
     put(log, log.grant("cook"), by="registrar 2")
     write(log, by="cook")
-    granted = f"grants that key {log.key('registrar').public_key.hex()} made since index 4 of era 1"
+    granted = f"grants that key {log.key('registrar').public_key.hex()} made since sport/1/4"
     return ChangedWorld(world, "sport", {7: ("author.late",), 9: ("author.unknown",)}, (granted,))
 
 
@@ -165,7 +165,7 @@ def agency_leaves() -> ChangedWorld:
     write(log)
     put(log, log.adopt(cards=dict.fromkeys(others)), by="system")
     write(log)
-    warning = "entries from index 4 onwards are not part of it"
+    warning = "entries from sport/1/4 onwards are not part of it"
     return ChangedWorld(world, "sport", {5: ("adopt.version", *3 * ("adopt.cards",))}, (warning,), ended_at=4)
 
 
@@ -194,7 +194,7 @@ def root_changed() -> ChangedWorld:
     put(log, log.grant("friend"), by="root 2")
     write(log, by="friend")
     broken: dict[int, Rules] = {3: ("author.unknown",), 6: ("author.unknown",)}
-    warning = "entries from index 3 onwards are not part of it"
+    warning = "entries from sport/1/3 onwards are not part of it"
     return ChangedWorld(world, "sport", broken, (warning,), ended_at=3)
 
 
@@ -259,7 +259,7 @@ def test_an_auditor_finds_at_every_size_what_the_replica_found(change: Callable[
         end = min(size, made.ended_at or size)
         assert found == {index: rules for index, rules in made.broken.items() if index < end}
         is_ended = any(
-            f"{made.log.origin}: the roster ends this log" in warning for warning in report.warnings
+            f"ends this log, so entries from {made.agency}/" in warning for warning in report.warnings
         )
         assert is_ended == (made.ended_at is not None and size > made.ended_at)
     for words in made.warnings:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from ledger.crypto import SigningKey
-from node.turns import WAITING_MAX
+from node.scheduler import WAITING_MAX
 from tests.support.agencies import Agency, Nodes, mark, records_of
 from tests.support.memory_ledger import seed
 from tests.support.nginx import nginx
@@ -34,7 +34,9 @@ def opened_slips(agency: Agency) -> Iterator[OpenedSlip]:
             yield OpenedSlip(parent.seed, seed(pupil))
 
 
-@pytest.mark.parametrize("is_behind_nginx", [True, False], ids=["nginx", "one address"])
+@pytest.mark.parametrize(
+    "is_behind_nginx", [True, pytest.param(False, marks=pytest.mark.long)], ids=["nginx", "one address"]
+)
 def test_a_crowd_is_served_and_no_append_fails(tmp_path: Path, nodes: Nodes, is_behind_nginx: bool) -> None:
     agency, numbers = founded(tmp_path)["district"], itertools.count(1000)
     slips = list(itertools.islice(itertools.cycle(list(opened_slips(agency))), PARENTS))

@@ -29,12 +29,13 @@ from ledger.governance.roster import format_roster, parse_roster
 from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from node.admin.backups.backup import back_up
 from node.admin.membership.signed_drafts import note_draft
-from node.service.folder import SORTS, Remedy, Sort, files_in, sort_of
-from node.service.scrubbing import ROUND_S, Scrubbing
-from node.store import notes
-from tests.support.agencies import PASSPHRASE, Agency, Nodes
+from node.service.file_inventory import SORTS, Remedy, Sort, files_in, sort_of
+from node.service.scrubbing import ROUND_S
+from node.store import status_files
+from tests.support.agencies import PASSPHRASE, Agency, Nodes, wait_for
 from tests.support.clerks import Clerk, clerk_of, stopped_node
 from tests.support.damaged_bytes import flip_bit
+from tests.support.damaged_records import wait_listed
 from tests.support.memory_folder import MEMORY
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import ask, founded, grant_by_command, say, write_secret
@@ -106,8 +107,7 @@ class Drill:
     def night(self) -> None:
         """Let the node start and check its data, then make the backup. Either may fail."""
         with contextlib.suppress(LedgerError), contextlib.closing(self.agency.node(found=False)) as node:
-            scrubbing = Scrubbing(node.stores, node.config.data)
-            while scrubbing.step(int(time.time()) + next(self.nights) * ROUND_S):
+            while node.scrubbing.step(int(time.time()) + next(self.nights) * ROUND_S):
                 pass
         with contextlib.suppress(LedgerError):
             self.back_up()
@@ -158,7 +158,9 @@ def put_drafts(agency: Agency) -> None:
         path.parent.mkdir()
         path.write_bytes(raw)
         path.with_suffix(".note").write_bytes(agency.world.sign_roster(draft, ["district"]))
-    notes.write_note(agency.directory / "votes/paused.note", notes.VoteNote(version=1, agencies=[]))
+    status_files.write_note(
+        agency.directory / "votes/paused.note", status_files.VoteNote(version=1, agencies=[])
+    )
     note_draft(
         [agency.directory / "signed-drafts.txt"], first.agencies["district"], draft, may_overrule=False
     )
@@ -209,16 +211,20 @@ def drill(memory: Path) -> Iterator[Drill]:
         say("node", "doctor", "--dir", agency.directory, "--notify", code=None)
         subprocess.run(["cp", "-a", base, base.with_name("killed")], check=True)
         with stopped_node(agency, nodes) as node:
-            for name, database, table in (
-                ("log", node.stores.database, "record"),
-                ("keys", node.stores.keys_database, "data_keys"),
-            ):
-                [(sealed,)] = database.rows(f"SELECT max(sealed) FROM {table}")
-                made.flips[f"data/{name}.db"] = sealed[:24]
+            mark = [made.clerk.records()[-1].hash]
+            sealed = node.stores.database.value("SELECT sealed FROM record WHERE record_hash = ?", mark)
+            made.flips["data/log.db"] = sealed[:24]
+            made.flips["data/keys.db"] = node.stores.keys_database.value("SELECT max(sealed) FROM data_keys")[
+                :24
+            ]
         (base / "votes").rename(agency.directory / "votes")
-        failure = notes.FailureNote(problem="the disk was full", is_damage=False)
-        notes.write_note(agency.config().data / notes.FAILED_BACKUP_FILE, failure)
-        notes.write_note(agency.config().data / notes.REHEARSAL_FILE, notes.RehearsalNote(checked_s=0))
+        failure = status_files.FailureNote(problem="the disk was full", is_damage=False)
+        status_files.write_note(agency.config().data / status_files.FAILED_BACKUP_FILE, failure)
+        status_files.write_note(
+            agency.config().data / status_files.REHEARSAL_FILE, status_files.RehearsalNote(checked_s=0)
+        )
+        answered = status_files.AnsweredNote(url="https://school.example", machine="server")
+        status_files.write_note(agency.directory / status_files.ANSWERED_FILE, answered)
         shutil.copytree(base, base.with_name("stopped"))
         yield made
     finally:
@@ -253,22 +259,27 @@ def test_the_doctor_names_the_damage_and_its_remedy_works(
         "data/log.db-wal" if is_side_file else next(name for name in drill.files() if sort_of(name) is sort)
     )
     drill.harm(name, harm)
+    heals = (name, harm) == ("data/log.db", "flipped")  # in a clerk's record
     named = [found for found in drill.findings() if found["state"] != "backup"]
     if harm == "deleted" and sort.is_optional and not is_side_file:
         assert named == []
     else:
-        assert named and named[0]["state"] in NAMED_AS[sort.remedy], named
+        assert named and named[0]["state"] in ({"healing"} if heals else NAMED_AS[sort.remedy]), named
         assert Path(name).name.removesuffix("-wal").replace(".signed", ".") in named[0]["text"]
 
     drill.night()
-    for finding in [found for found in drill.findings() if found["state"] != "backup"][:1]:
-        drill.follow(finding)  # the node may have written the file anew
+    if not heals:
+        for finding in [found for found in drill.findings() if found["state"] != "backup"][:1]:
+            drill.follow(finding)  # the node may have written the file anew
 
     if sort.remedy is Remedy.BACKUP:
         shutil.rmtree(drill.agency.directory / "votes", ignore_errors=True)
         running = nodes.serve(drill.agency)
         at_rest([running])
+        if heals:
+            wait_listed(drill.agency)
         drill.clerk.type("outbox", "send", code=None)
+        wait_for(lambda: all(found["state"] != "healing" for found in drill.findings()), "the healing")
         for left_over in [found for found in drill.findings() if found["state"] != "backup"]:
             assert left_over["state"] == "left_over"  # after a restore; a repair leaves nothing over
             drill.follow(left_over)

@@ -110,7 +110,9 @@ TROUBLES = {"synchronous standby": missing_standby, "server is read-only": read_
 
 
 @pytest.mark.parametrize("words", TROUBLES)
-@pytest.mark.parametrize("where", ["log of a running node", "keys of a starting node"])
+@pytest.mark.parametrize(
+    "where", ["log of a running node", pytest.param("keys of a starting node", marks=pytest.mark.long)]
+)
 def test_a_servers_trouble_is_named_and_ends_without_a_restart(
     tmp_path: Path,
     postgres: PostgresServer,

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from node.turns import finish
+from node.scheduler import finish
 from tests.support.agencies import Nodes, found_agencies, mark
 from tests.support.clerks import Clerk, awards, enrolled_at, live_records
 from tests.support.live_objects import holders_of
@@ -59,7 +59,7 @@ def test_a_node_forgets_the_records_of_a_request_that_failed(tmp_path: Path) -> 
         region.open_slip(family).see()
         with region.node.stores.database.transaction():
             region.node.stores.database.write("UPDATE visits SET sealed = ?", (bytes(100),))
-        assert family.parent.ask("see") == "node.store"
+        assert family.parent.ask("see") == "node.damaged"
         region.node.records.requests.access.erase([family.marks.pop().hash])
         assert holders_of(*canary) == []
 

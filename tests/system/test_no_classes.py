@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from cli.office.web import server
-from cli.office.web.answers import FIELD
+from cli.office.web.responses import FIELD
 from pledger import Fact, Newcomer, Notice, Rejected, Workspace
 from tests.support import office_imports
 from tests.support.agencies import Nodes

@@ -22,7 +22,7 @@ import pytest
 
 from ledger.tlog.note import format_vkey, parse_note, verifier_of
 from ledger.tlog.policy import has_quorum
-from pledger.dossier.policy_file import read_witnesses
+from pledger.audit.policy_file import read_witnesses
 from tests.support.agencies import Agency, Nodes, found_agencies, wait_for
 from tests.support.operator_commands import accept, ask, say
 from tests.support.ports import free_ports

@@ -25,16 +25,16 @@ import pytest
 from ledger import codec
 from ledger.crypto import SigningKey, sealing_public_key
 from ledger.errors import Malformed
-from ledger.governance.events import Place
+from ledger.governance.public_records import Place
 from ledger.origin import parse_origin
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.record import Record
 from ledger.records.rights import SLIP_DOMAIN
-from ledger.records.slip import share_mark, share_of
+from ledger.records.slip import share_of, share_tag
 from node.api import routes
-from node.service.process import Machine
+from node.scheduler import Steps, finish
+from node.service.process import SystemEnvironment
 from node.store.sqlite import SqliteDatabase
-from node.turns import Steps, finish
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemAnswer, ProblemDocument, Procedure, Request, Response
 from pledger.protocol.procedures import check_receipt, submit
@@ -186,7 +186,7 @@ class SchoolDistrict:
     def share(self, parent: Caller, recipient: str) -> bytes:
         """Let a parent show the marks to another agency; return the consent."""
         number = NUMBERS[RECIPIENTS.index(recipient)]
-        share = share_mark(share_of(number, self.agency.world.ledger_id, "district"))
+        share = share_tag(share_of(number, self.agency.world.ledger_id, "district"))
         given = parent.do("allow", **TERMS, recipient=recipient, share=share)
         return bytes(given["record"])
 
@@ -552,7 +552,9 @@ def test_those_who_stay_behind_do_not_hear_where_the_child_is(
 ) -> None:
     """Former school and other parent get the same answers, of the same lengths, from as many rows."""
     now_ms = time.time_ns() // 1_000_000
-    monkeypatch.setattr(Machine, "now_ms", lambda _: now_ms)  # no new hour begins between the worlds
+    monkeypatch.setattr(
+        SystemEnvironment, "now_ms", lambda _: now_ms
+    )  # no new hour begins between the worlds
     one, other = (
         live_in(tmp_path / school, nodes, monkeypatch, school, clerk, recipient)
         for school, clerk, recipient in zip(SCHOOLS, ("clara8", "vera9"), RECIPIENTS, strict=True)

@@ -65,8 +65,7 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
             ("ks3-art-9a.csv", MARKS | {"scale": "own"}, {}, 30),
         ):
             read(office, name, form)
-            answer(office, words)
-            text = answer(office, {"Which comes first": "day"})
+            text = answer(office, words)
             assert not re.search("(School|Days) (days|present|missed)", text), "England counts half days"
             assert f"{count} records are now in the ledger.\n" in office.press("sign"), name
 

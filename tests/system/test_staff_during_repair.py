@@ -122,7 +122,7 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     said = colleague.type("outbox", "send")
     assert "1 entry was moved into the repaired log, and has a new receipt" in said.stderr
     assert listed(colleague)[lone]["certified"] and len(colleague.ask("show", lone)["earlier_receipts"]) == 1
-    assert "before    index 5 of test/district/1" in colleague.type("show", lone).stdout
+    assert "moved the entry from district/1/5" in colleague.type("show", lone).stdout
     verify_proofs(town, colleague, tmp_path / "colleague-proofs", [lone])
 
 
@@ -134,7 +134,10 @@ def test_an_entry_reads_forked_until_the_repair_and_then_verifies_at_its_new_pla
         assert author.type("verify", entry, "--level", "leaf", code=8).stdout.startswith("FORKED: ")
     open_era(town)
     assert clerk.ask("verify", held)["logged"]["origin"] == "test/district/1"
-    assert f"of {SECOND}, cosigned by " in colleague.type("verify", lone).stdout
+    moved = colleague.type("verify", lone).stdout
+    assert "at district/2/" in moved and "began with a repair" in moved
+    assert "began with a repair" not in clerk.type("verify", held).stdout
+    assert "began with a repair" in clerk.type("verify", held, "-v").stdout
 
 
 def test_a_workspace_from_an_older_backup_follows_the_new_era_at_once(town: Town, tmp_path: Path) -> None:
@@ -210,11 +213,8 @@ def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
     at_rest(town.nodes)
     assert rows()[made["key"]]["granted_at"].startswith("2:")
     assert rows()[clerk_in(town).key]["granted_at"].startswith("1:")
-    lost = environment.ask(
-        "workspace", "restore", "--lost", "--since", "2026-01-01", "--key", clerk_in(town).key
-    )
-    assert lost["suspect_from"].startswith("1:")
-    ask("staff", "revoke", made["key"], "--dir", directory)
+    revoked = ask("staff", "revoke", made["key"], "--since", "2026-01-01", "--yes", "--dir", directory)
+    assert revoked["suspect_from"].startswith("1:")
     at_rest(town.nodes)
     assert rows()[made["key"]]["revoked_at"].startswith("2:")
     clerk = clerk_in(town)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -14,11 +13,12 @@ from urllib.request import urlopen
 
 import pytest
 
-from pledger.dossier.log_tail import TailReader
-from pledger.dossier.sources import HttpSource
+from pledger.audit.log_tail import TailReader
+from pledger.audit.sources import HttpSource
+from pledger.workspace.sync.receipts import place_in
 from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, wait_for
 from tests.support.eras import Era
-from tests.support.operator_commands import accept, say
+from tests.support.operator_commands import answer_to, say
 from tests.support.rest import at_rest, wait_published
 from tests.support.town import NAMES, Town
 
@@ -56,27 +56,32 @@ def following(town: Town, at: str) -> Iterator[Callable[[str], str]]:
 
 
 def granted(agency: Agency, name: str) -> str:
-    """Add an entry to a log, and return its printed id."""
-    submission = agency.grant(name)
-    accept(agency, submission)
-    return submission.entry.header.entry_id.hex()[:16]
+    """Add an entry to a log, and return its place."""
+    receipt = answer_to(agency, agency.grant(name))
+    assert isinstance(receipt, bytes), receipt
+    wait_published(agency)
+    return place_in(receipt)
 
 
 def test_each_entry_and_its_certificate_arrive_once_across_a_restart_and_a_repair(town: Town) -> None:
     with following(town, "sport") as see:
         first = granted(town.district, "anna")
-        [place] = re.findall(rf"(\S+) +{first}", see(first))
-        see(f"Certified up to {place}: cosigned by centre, district, sport")
+        see(f"Certified up to {first}: cosigned by centre, district, sport")
         town.stop("sport")
         see("Still trying")
         second = granted(town.agencies["centre"], "boris")
         town.start("sport")
-        see(second)
+        see(f"\n{second} ")
         town.stop("district")
         Era(2).begin_stopped(town.district)
         town.start("district")
-        screen = see("Certified up to 2/")
-    assert screen.count(first) == screen.count(second) == screen.count("began with a repair") == 1
+        screen = see("Certified up to district/2/")
+    assert (
+        screen.count(f"\n{first} ")
+        == screen.count(f"\n{second} ")
+        == screen.count("began with a repair")
+        == 1
+    )
 
 
 def test_a_follower_is_told_if_an_entry_vanishes(town: Town) -> None:

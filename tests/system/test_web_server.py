@@ -12,7 +12,7 @@ import pytest
 
 from ledger.crypto import sealing_public_key
 from node.api.routes import too_many
-from node.web.page import PAGE_TYPE, page_at
+from node.pages.page import PAGE_TYPE, page_at
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.signed_request import Asker, ask_staff
 from tests.support.family_client import ask_family

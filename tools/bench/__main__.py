@@ -31,6 +31,7 @@ PARTS = (
     "verifying",
     "replicating",
     "one_record",
+    "saved_file",
     "storing",
     "appending",
     "flooding",

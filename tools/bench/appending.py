@@ -19,7 +19,7 @@ from pathlib import Path
 import aiohttp
 from aiohttp import web
 
-from ledger.governance.events import Grant, format_governance, scope_commitment
+from ledger.governance.public_records import Grant, format_governance, scope_commitment
 from ledger.records.record import Record
 from pledger.protocol.entries import ENTRIES_PATH
 from pledger.protocol.messages import Request
@@ -46,6 +46,8 @@ LIST_PUPILS = 30
 LIST_SUBJECTS = 10
 LIST_RECORDS = LIST_PUPILS * LIST_SUBJECTS
 """Marks in a class list."""
+ECHO_GOAL = 0.085
+"""Goal for the ratio to the echo. PERFORMANCE.md derives it from 400 entries a second."""
 
 
 def prepare(scratch: Path, size: Size) -> None:
@@ -61,7 +63,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         yield Measurement(
             name=f"append over HTTP, {CLIENTS} clients",
             unit="entries/s",
-            limit=400,
+            goal=ECHO_GOAL,
             ours=lambda: school.append(count),
             reference=lambda: post_all(f"http://127.0.0.1:{port}/", school.sent or school.bodies(count)),
             reference_name="an echo",

@@ -23,8 +23,8 @@ from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import CompactRange, leaf_hash
 from ledger.tlog.tiles import TILE_WIDTH, Tile, encode_bundle, format_path
 from ledger.verify.ledger import quiet, verify
+from pledger.audit.sources import DirectorySource
 from pledger.base.workers import judging_ahead, verify_many
-from pledger.dossier.sources import DirectorySource
 from tests.support.big_log import fill, peak_mb
 from tests.support.hash_tiles import TileFold
 from tests.support.memory_ledger import HOUR, World, seed

@@ -52,7 +52,8 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     yield line("cores", name=name, unit="cores", limit=0.33)
     yield line("visit_ms", name="a visitor's request there", unit="ms", limit=10)
     yield line("median_s", name="from an append to its certificate there", unit="s")
-    yield line("longest_s", name="the longest time from an append to its certificate", unit="s", limit=30)
+    name = "the longest time from an append to its certificate"
+    yield line("longest_s", name=name, unit="s", limit=30, is_paced=True)
 
     line = _on_both(earlier, partial(_work, scratch / "watch", "watch", [WATCHED_LEAVES[size]]), rounds=1)
     yield line("leaves", name="`watch` after a teacher's key is revoked, reads", unit="leaves", limit=1)

@@ -14,8 +14,8 @@ from functools import partial
 from pathlib import Path
 
 from ledger.verify.fast_path import JudgeAhead
+from pledger.audit.verify_ledger import audit_place
 from pledger.base.workers import judging_on
-from pledger.dossier.audit import audit_place
 from tests.support.agencies import DEADLINE_S
 from tests.support.ports import free_ports
 from tools.bench import big_tree

@@ -16,7 +16,7 @@ from pathlib import Path
 from ledger import codec
 from ledger.crypto import SigningKey
 from ledger.entry import DOMAIN
-from ledger.log.state import extend
+from ledger.log.chain import extend
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, range_at
 from node.api import routes
@@ -108,8 +108,8 @@ def _noise(start: int, end: int) -> Iterator[tuple[int, bytes, bytes]]:
     """Yield index, hash and bytes of random leaves. Every node gets the same leaves."""
     noise = random.Random(start)
     for index in range(start, end):
-        raw = noise.randbytes(32 + _NOISE_BYTES)
-        yield index, raw[:32], raw[32:]
+        raw = noise.randbytes(_NOISE_BYTES)
+        yield index, leaf_hash(raw), raw
 
 
 def _sign(owner: Agency, nodes: Sequence[Node], hour: int, head: bytes) -> None:

@@ -31,8 +31,8 @@ from ledger.records.record import Record
 from ledger.records.slip import LINK_RECORDS_MAX
 from node.records.family.links import LINKS_MAX
 from node.records.family.slip_limits import CHANGES_A_YEAR, LIVE_MAX
+from node.scheduler import Scheduler
 from node.service.service import Service
-from node.turns import Turns
 from node.witness.witness import ADD_CHECKPOINT_PATH
 from pledger.protocol.entries import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
 from pledger.protocol.messages import Request, Response
@@ -174,10 +174,10 @@ class _Watch:
 
     @contextlib.contextmanager
     def watching(self) -> Iterator[None]:
-        run_charged = Turns._run_charged
+        run_charged = Scheduler._run_charged
         answer = Service.answer
 
-        def run_timed(turns: Turns, payer: Any, *call: Any) -> Any:
+        def run_timed(turns: Scheduler, payer: Any, *call: Any) -> Any:
             holds_s = self.holds_s.get(payer.address.rpartition(" at ")[2])
             if holds_s is None:
                 return run_charged(turns, payer, *call)
@@ -198,7 +198,7 @@ class _Watch:
             return response
 
         with (
-            mock.patch.object(Turns, "_run_charged", run_timed),
+            mock.patch.object(Scheduler, "_run_charged", run_timed),
             mock.patch.object(Service, "answer", answer_counted),
         ):
             yield
@@ -230,7 +230,7 @@ async def _flood(district: Agency, sport: Agency, seconds: float) -> None:
 
 def _signed(person: Person, action: Action) -> Sent:
     request = format_request(person.sign(action, created_ms=time.time_ns() // 1_000_000))
-    return REQUESTS_PATH, crypto.seal(crypto.Sealed.REQUEST, person.asker().sealing_key, request)
+    return REQUESTS_PATH, crypto.seal(crypto.SealPurpose.REQUEST, person.asker().sealing_key, request)
 
 
 def _of_slip(agency: Agency) -> Iterator[Sent]:

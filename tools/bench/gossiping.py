@@ -55,6 +55,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         unit="s",
         ours=partial(_certification_s, scratch / "three", APPENDS[size]),
         goal=3.0,
+        is_paced=True,
         at_least=False,
         rounds=1,
     )

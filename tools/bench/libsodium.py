@@ -34,6 +34,14 @@ def one_core() -> float:
     return SIGNATURES / (time.perf_counter() - start)
 
 
+def check_s() -> float:
+    """Return the processor time of one check. By the clock, a busy machine would loosen the goals."""
+    messages = _signed_messages()[: SIGNATURES // 4]
+    start_s = time.thread_time()
+    _check(messages)
+    return (time.thread_time() - start_s) / len(messages)
+
+
 def all_cores() -> float:
     """Return the signatures a second with a process on each core."""
     return SIGNATURES / seconds_on_all_cores(_signed_messages(), lambda share: partial(_check, share))

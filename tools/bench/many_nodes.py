@@ -21,7 +21,7 @@ from node.api import server
 from node.api.listen_address import bind
 from node.directory.config import Config, load_config
 from node.service.node import open_node
-from node.service.process import Machine
+from node.service.process import SystemEnvironment
 from node.service.service import Service
 from pledger.client.http_client import TIMEOUT_S
 from tests.support.agencies import PASSPHRASE
@@ -48,7 +48,7 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
     ):
         node = await loop.run_in_executor(thread, lambda: open_node(config, PASSPHRASE, is_vouched=False))
         async with _session_at(config.host) as session:
-            service = Service(node, Machine(config, session, session, thread), lambda: None)
+            service = Service(node, SystemEnvironment(config, session, session, thread), lambda: None)
             runner = await server.start_server(
                 server.make_application(service.answer, service.submissions.find_author), listening
             )

@@ -2,6 +2,9 @@
 
 The speed of a machine changes from minute to minute. So a line may have a reference, which runs before it in
 each round. The ratio of the two medians changes much less than the figures.
+
+For the same reason, a goal for a time is judged in signature checks, which are timed between the rounds. The
+parts write such a goal in the line's own unit, for a machine on which a check takes `CHECK_S`.
 """
 
 from __future__ import annotations
@@ -21,12 +24,19 @@ from pathlib import Path
 from typing import Literal, TypeAlias
 
 from tests.support.agencies import REPOSITORY
+from tools.bench import libsodium
 
 Size: TypeAlias = Literal["quick", "full"]
 """With ``quick``, a benchmark only shows that it runs."""
 
 ROUNDS = 5
 """With more rounds, all benchmarks together take longer than ten minutes."""
+CHECK_S = 80e-6
+"""Time of a signature check on the machine for which the goals were set."""
+TIMES = {"ms": 0.001, "s": 1, "hours": 3600}
+"""Units of time, in seconds."""
+SHARES = {"cores": 1, "% of a core": 0.01}
+"""Units of the processor's share, in seconds of each second."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,9 +53,25 @@ class Measurement:
     limit: float | None = None
     """Goal for the figure itself, in a line with a reference."""
     at_least: bool = True
+    is_paced: bool = False
+    """Whether the program's timers set this time, and not the machine. Then its goal stays in seconds."""
     rounds: int = ROUNDS
     warm_up: bool = False
     """Whether a first round runs that does not count."""
+
+    @property
+    def figure_goal(self) -> float | None:
+        """The goal for the figure itself, in its unit."""
+        return self.limit if self.reference else self.goal
+
+    @property
+    def has_goal_in_checks(self) -> bool:
+        """Whether the `figure_goal` depends on the machine's speed."""
+        return self.figure_goal is not None and self.unit in TIMES | SHARES and not self.is_paced
+
+    def in_checks(self, figure: float, check_s: float) -> float:
+        """Convert a figure to signature checks of this duration, or for a share to checks a second."""
+        return figure * (TIMES | SHARES)[self.unit] / check_s
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,6 +81,8 @@ class Result:
     work: Measurement
     ours: list[float]
     reference: list[float]
+    checks_s: list[float]
+    """The time of a signature check before the first round and after each; empty if no goal needs it."""
     load: float | None
     """Processor time that all other programs used meanwhile, in cores; None if the time was too short."""
 
@@ -92,15 +120,18 @@ def measure(work: Measurement, size: Size) -> Result:
             function()
     ours = list[float]()
     reference = list[float]()
+    checks_s = [libsodium.check_s()] if work.has_goal_in_checks else []
     start = time.monotonic()
     others_s = _busy_s() - _own_s()
     for _ in range(work.rounds if size == "full" else min(work.rounds, 2)):
         if work.reference:
             reference.append(work.reference())
         ours.append(work.ours())
+        if work.has_goal_in_checks:
+            checks_s.append(libsodium.check_s())
     seconds = time.monotonic() - start
     load = max(0.0, _busy_s() - _own_s() - others_s) / seconds if seconds > 0.5 else None
-    return Result(work=work, ours=ours, reference=reference, load=load)
+    return Result(work=work, ours=ours, reference=reference, checks_s=checks_s, load=load)
 
 
 def processor_s(pid: int) -> float:

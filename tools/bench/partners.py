@@ -201,6 +201,7 @@ def _line(
         goal=goal,
         limit=limit,
         at_least=False,
+        is_paced=figure == "delay_s",
         rounds=rounds,
     )
 

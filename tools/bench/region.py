@@ -18,7 +18,7 @@ from itertools import chain, count, cycle, islice
 from pathlib import Path
 
 from ledger.crypto import SigningKey
-from node.service.folder import NODE_KEY_FILE
+from node.service.file_inventory import NODE_KEY_FILE
 from node.service.node import Node
 from pledger.base.keyfile import read_key_file, write_key_file
 from pledger.client.http_client import HttpClient
@@ -348,7 +348,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         for parents, hours in ((200_000, 1.1), (1_000_000, 5.6)):
             cost = partial(MeasuredRegion.hours_for, parents=parents)
             yield line(f"a visit by each of {parents:,} parents, through nginx", cost, hours, "hours")
-        yield Measurement(name="a signature check; the goals assume 80 µs", unit="µs", ours=_signature_us)
+        yield Measurement(name="a signature check", unit="µs", ours=lambda: libsodium.check_s() * 1e6)
         yield line("an idle office's minute", MeasuredRegion.idle_minute, 5, "ms")
         yield line("a parent's visit, 200 marks, without nginx", MeasuredRegion.visit, 20, "ms")
         yield line("the first visit after a grant", MeasuredRegion.visit_after_grant, 20, "ms")
@@ -444,10 +444,6 @@ def _crowd_lines(region: MeasuredRegion, sizes: Sizes, store: str) -> Iterator[M
     yield line("the longest visit", "s", lambda result: result.longest_visit_s, None)
     yield line("failed", "appends", lambda result: len(result.failed_appends), 0)
     yield line("95 of 100 appends wait at most", "idle waits", lambda result: result.wait_ratio(95), 5)
-
-
-def _signature_us() -> float:
-    return 1e6 / libsodium.one_core()
 
 
 def _now_ms() -> int:

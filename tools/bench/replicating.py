@@ -14,10 +14,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from ledger.verify.ledger import verify
+from pledger.audit import archive
+from pledger.audit.sources import HttpSource, ZipSource
 from pledger.base.workers import judging_ahead, verify_many
 from pledger.client.http_client import HttpClient
-from pledger.dossier import archive
-from pledger.dossier.sources import HttpSource, ZipSource
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_checkpoint
 from tests.support.agencies import Agency, Nodes, found_agencies

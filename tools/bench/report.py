@@ -15,9 +15,9 @@ from tests import clock
 from tests.support.agencies import REPOSITORY
 from tests.support.documents import document_path
 from tools.bench.libsodium import CORES
-from tools.bench.measuring import Measurement, Result, Size, measure
+from tools.bench.measuring import CHECK_S, SHARES, Measurement, Result, Size, measure
 
-HEAD = ("work", "result", "reference", "ratio", "spread", "goal", "load")
+HEAD = ("work", "result", "reference", "ratio", "spread", "checks", "goal", "load")
 UNTIMED = ("bytes a record", "bytes", "MB")
 """Units of figures that do not depend on the load."""
 
@@ -32,12 +32,16 @@ def measure_aloud(works: Iterable[Measurement], size: Size) -> list[Result]:
     return results
 
 
-def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
-    """Print and return the table of the results. With ``is_kept``, write it into PERFORMANCE.md too."""
+def table(results: Sequence[Result]) -> str:
+    """Return the results as a Markdown table, without the columns that none of them fills."""
     rows = [HEAD, *map(_row, results)]
     columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
     head, *body = zip(*columns, strict=True)
-    lines = map(_line, [head, ("---", *["---:"] * (len(head) - 1)), *body])
+    return "\n".join(map(_line, [head, ("---", *["---:"] * (len(head) - 1)), *body]))
+
+
+def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
+    """Print and return the table with its caption. With ``is_kept``, write it into PERFORMANCE.md too."""
     revision = subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=REPOSITORY, text=True)
     with clock.real():
         today = datetime.date.today()
@@ -45,7 +49,7 @@ def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
         f"Measured on {today} at revision {revision.strip()}, "
         f"with {CORES} cores and Python {platform.python_version()}."
     )
-    text = "\n".join([caption, "", *lines])
+    text = f"{caption}\n\n{table(results)}"
     sys.stdout.write(f"{text}\n")
     if is_kept:
         write_into("PERFORMANCE", marker, text)
@@ -71,24 +75,31 @@ def _row(result: Result) -> tuple[str, ...]:
     work = result.work
     reference = ""
     ratio = ""
+    checks = ""
+    median = statistics.median(result.ours)
     goals = list[str]()
     shown = "{:.2f}".format if result.reference else _figure
     if result.reference:
         reference = f"{_figure(statistics.median(result.reference))} ({work.reference_name})"
         ratio = shown(result.value)
-    if work.limit is not None:
-        goals.append(_verdict(statistics.median(result.ours), work.limit, f" {work.unit}", work))
-    if work.goal is not None:
-        goals.append(_verdict(result.value, work.goal, " times" if result.reference else "", work))
-    ours = f"{_figure(statistics.median(result.ours))} {work.unit}"
+    if work.figure_goal is not None and work.has_goal_in_checks:
+        cost = work.in_checks(median, statistics.median(result.checks_s))
+        checks = _figure(cost)
+        unit = "checks a second" if work.unit in SHARES else "checks"
+        goals.append(_verdict(cost, work.in_checks(work.figure_goal, CHECK_S), unit, work))
+    elif work.figure_goal is not None:
+        goals.append(_verdict(median, work.figure_goal, work.unit, work))
+    if work.goal is not None and result.reference:
+        goals.append(_verdict(result.value, work.goal, "times", work))
+    ours = f"{_figure(median)} {work.unit}"
     spread = " to ".join(map(shown, result.spread)) if len(result.ours) > 1 else ""
     load = "" if work.unit in UNTIMED or result.load is None else f"{result.load:.2f}"
-    return work.name, ours, reference, ratio, spread, "; ".join(goals), load
+    return work.name, ours, reference, ratio, spread, checks, "; ".join(goals), load
 
 
 def _verdict(value: float, goal: float, unit: str, work: Measurement) -> str:
     is_met = value >= goal if work.at_least else value <= goal
-    return f"{'≥' if work.at_least else '≤'} {goal:g}{unit}: {'met' if is_met else 'missed'}"
+    return f"{'≥' if work.at_least else '≤'} {goal:,.10g} {unit}: {'met' if is_met else 'missed'}"
 
 
 def _line(cells: Sequence[str]) -> str:

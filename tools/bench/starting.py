@@ -26,14 +26,22 @@ def prepare(scratch: Path, size: Size) -> None:
 
 
 def works(scratch: Path, size: Size) -> Iterator[Measurement]:
-    """Yield the two starts, each after the smallest time that it could take."""
-    for name, goal, ours in (
-        ("Python alone", None, partial(run_python, REPOSITORY, "-c", "pass")),
-        ("`pledger import --help`", 0.3, partial(run_python, REPOSITORY, *IMPORT_HELP)),
-        ("Python with aiohttp, click and Jinja", None, partial(run_python, REPOSITORY, "-c", LIBRARIES)),
-        ("`pledger office`, until its first page", 1.5, partial(_first_page, scratch)),
-    ):
-        yield Measurement(name=f"processor time of {name}", unit="s", ours=ours, goal=goal, at_least=False)
+    """Yield the two starts, each beside the smallest time that it could take."""
+    line = partial(Measurement, unit="s", at_least=False)
+    yield line(
+        name="processor time of `pledger import --help`",
+        ours=partial(run_python, REPOSITORY, *IMPORT_HELP),
+        reference=partial(run_python, REPOSITORY, "-c", "pass"),
+        reference_name="Python alone",
+        goal=7.1,  # PERFORMANCE.md derives both goals
+    )
+    yield line(
+        name="processor time of `pledger office`, until its first page",
+        ours=partial(_first_page, scratch),
+        reference=partial(run_python, REPOSITORY, "-c", LIBRARIES),
+        reference_name="Python with aiohttp, click and Jinja",
+        goal=3.5,
+    )
 
 
 def run_python(tree: Path, *arguments: str, libraries: Path | None = None) -> float:

@@ -1,4 +1,4 @@
-"""Writes the five lines with which docs/reference/PERFORMANCE.md begins, from the figures in its tables."""
+"""Writes the lines with which docs/reference/PERFORMANCE.md begins, from the figures in its tables."""
 
 from __future__ import annotations
 
@@ -34,6 +34,7 @@ def summary_of(tables: str) -> str:
     audit_s = 1_000_000 / measured("verify a dossier", "entries/s")
     listed_mb = measured("disk, 100 records", "bytes a record")
     single_mb = measured("disk, one record", "bytes a record")
+    check_us = measured("a signature check", "µs")
     lines = [
         f"A clerk records a mark in about {mark_s:.1f} seconds, "
         f"and imports 20,000 marks in about {_rounded(import_s)} seconds.",
@@ -42,6 +43,7 @@ def summary_of(tables: str) -> str:
         f"An auditor verifies a million entries in about {_rounded(audit_s)} seconds.",
         f"A million marks take about {_rounded(listed_mb)} MB of disk if they come in lists, "
         f"and {_rounded(single_mb)} MB if they come one by one.",
+        f"These times are from a rented machine, on which a signature check took {check_us:.0f} µs.",
     ]
     return "\n".join(f"- {line}" for line in lines)
 

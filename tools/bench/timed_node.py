@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from node.partners.change_log import ChangeLog
-from node.service.process import Machine
+from node.service.process import SystemEnvironment
 
 PYTHON = (sys.executable, "-m", "tools.bench.timed_node")
 STEPS_FILE = "steps.txt"
@@ -26,7 +26,7 @@ NOTED_MS_MIN = 5
 
 
 def _note_steps(path: Path) -> None:
-    run_in_db_thread = Machine.run_in_db_thread
+    run_in_db_thread = SystemEnvironment.run_in_db_thread
 
     def run_timed(function: Callable[..., Any], *arguments: object) -> Any:
         start_s = time.thread_time()
@@ -38,7 +38,7 @@ def _note_steps(path: Path) -> None:
                 with path.open("a") as steps:
                     steps.write(f"{kind} {spent_ms}\n")
 
-    Machine.run_in_db_thread = lambda machine, *call: run_in_db_thread(machine, run_timed, *call)  # type: ignore[method-assign]
+    SystemEnvironment.run_in_db_thread = lambda machine, *call: run_in_db_thread(machine, run_timed, *call)  # type: ignore[method-assign]
 
 
 if __name__ == "__main__":

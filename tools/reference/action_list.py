@@ -7,15 +7,15 @@ import re
 from collections.abc import Iterator
 
 from node.records import actions
-from node.records.actions import ACTIONS, Who
+from node.records.actions import ACTIONS, Requester
 
 BEGIN = "<!-- `make texts` writes this list from node/records/actions.py. Do not edit. -->"
 END = "<!-- End of the list. -->"
 ASKERS = {
-    Who.STAFF: "staff",
-    Who.FAMILY: "family",
-    Who.LINK_HOLDER: "link",
-    Who.OTHER_AGENCY: "other agency",
+    Requester.STAFF: "staff",
+    Requester.FAMILY: "family",
+    Requester.LINK_HOLDER: "link",
+    Requester.OTHER_AGENCY: "other agency",
 }
 _GROUP = re.compile(r"(?m)^    # (.+)\n")
 _ROW = re.compile(r'(?m)^    #: (.+)\n    "(\w+)":')

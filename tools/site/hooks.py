@@ -19,7 +19,7 @@ from mkdocs.utils.templates import TemplateContext
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
-LOOK = ROOT / "pledger" / "look"
+LOOK = ROOT / "pledger" / "theme"
 LINK = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]*`|\]\((?P<path>[^)#:\s]+)(?P<anchor>#[^)]*)?\)")
 """A relative link, or code, in which nothing is a link."""
 FOLDER_TITLES = {"adr": "Decisions", "examples": "Examples"}

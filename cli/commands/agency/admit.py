@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -11,12 +11,14 @@ from typing import Any
 import click
 
 from cli.commands.agency.agency_prompts import (
+    lack_of_node_passphrase,
+    lack_of_root_key,
     node_passphrase,
     sign_command,
     unlock_agency_root,
     warn_of_ending_rights,
 )
-from cli.commands.agency.new_agency import ask_networks, ask_school_details
+from cli.commands.agency.new_agency import ask_networks, ask_school_details, network_lacks
 from cli.commands.agency.roster_text import (
     ballot_lines,
     ballot_value,
@@ -25,6 +27,7 @@ from cli.commands.agency.roster_text import (
     voters_text,
 )
 from cli.terminal import output
+from cli.terminal.lacks import Lack, check_complete, lack_of_yes
 from cli.terminal.options import (
     ISO_DATE,
     OUTPUT_FILE,
@@ -46,10 +49,10 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import check_wanted
 from cli.terminal.steps import Step, step_lines, steps_value
-from cli.wording.answer import Part
 from ledger.governance.roster import Roster
-from ledger.schema.vocabulary import Scope
-from node.admin.membership import admission
+from ledger.schema.vocabulary import Scope, UnitDetails
+from ledger.tlog.proof import parse_proof
+from node.admin.membership import admit_applicants
 from node.admin.membership.founding import FIRST_ROLE, end_of_school_year
 from node.admin.membership.roster_votes import vote_as_agency
 from node.admin.reach.local_address import command_url
@@ -65,7 +68,7 @@ from node.admin.staff.grants import (
 from node.directory.config import Config, is_url, load_config
 from node.directory.networks import closed_network
 from node.directory.rosters import load_rosters
-from node.service.folder import ROOT_KEY_FILE
+from node.service.file_inventory import ROOT_KEY_FILE
 from pledger.base.files import PUBLIC_MODE, is_present, replace_file
 from pledger.base.system import as_typed
 from pledger.client.networks import is_on_loopback
@@ -107,12 +110,18 @@ def invite(school: str | None, issuer: str | None, url: str | None, directory: P
             "",
             say(
                 "Keep your node running during these steps. Replace the words in capitals with real values: "
-                "INVITATION is the line above, and FOLDER is a new folder."
+                "INVITATION is the line above."
             ),
             *(line.replace(as_typed([str(invitation)]), "INVITATION") for line in lines),
         )
     if is_on_loopback(config.url):
-        output.remark(say("The address in node.toml, {url}, works only on this machine.", config.url))
+        output.remark(
+            say("The address in node.toml, {url}, works only on this machine.", config.url),
+            say(
+                "FOLDER is a new folder, because yours is in use. All later commands need the same option, "
+                "unless PLEDGER_HOME (for staff) or PLEDGER_DIR (for an agency) names the folder."
+            ),
+        )
 
 
 def _staff_steps(config: Config, invitation: Invitation) -> list[Step]:
@@ -143,29 +152,32 @@ def _agency_steps(config: Config, rosters: Sequence[Roster]) -> list[Step]:
     """Return the steps by which an agency joins, using the address in node.toml and not ``--url``."""
     join = ["pledger", "join", str(invitation_to(config.url, rosters))]
     url = [] if is_on_loopback(config.url) else ["--url", "URL"]
+    folder = ["--dir", "FOLDER"] if is_on_loopback(config.url) else []
     private = filter(None, (*config.networks, closed_network(config.url, config.url, config.networks)))
     networks = [word for network in private for word in ("--network", str(network))]
     root_key = [] if is_present(config.directory / ROOT_KEY_FILE) else ["--root-key", "ROOT_KEY"]
-    text = say("The new agency creates its keys, and reads the CODE out to you")
-    steps = [(text, as_typed([*join, "--agency", "NAME", *url, *networks, "--dir", "FOLDER", "--no-wait"]))]
+    text = say(
+        "The new agency creates its keys, and reads the CODE out to you. With --school, its operator "
+        "becomes a clerk too"
+    )
+    steps = [(text, as_typed([*join, "--agency", "NAME", *url, *networks, *folder, "--no-wait"]))]
     voting = ["pledger", "admit", "CODE"]
-    accept = ["pledger", "join", "--dir", "FOLDER"]
     agencies = rosters[-1].agencies
     vote = say("Each of these agencies votes, with its own key and folder: {agencies}", ", ".join(agencies))
     if len(agencies) == 1:
         outsider = say(
             "A ledger of two agencies needs an independent person, who creates a recovery key and reads the "
-            "RECOVERY_CODE out to both"
+            "SECOND_CODE out to both. If two agencies join at once, skip this step: SECOND_CODE is then the "
+            "code of the other new agency"
         )
         steps.append((outsider, as_typed([*join, "--recovery"])))
         vote = say("You vote to admit the new agency")
-        voting.append("RECOVERY_CODE")
-        accept += ["--recovery-code", "RECOVERY_CODE"]
+        voting.append("SECOND_CODE")
     return [
         *steps,
         (vote, as_typed([*voting, *networks, *root_key]) + dir_words(config.directory)),
-        (say("The new agency accepts the roster"), as_typed(accept)),
-        (say("The new agency starts its node"), "pledger node run --dir FOLDER"),
+        (say("The new agency accepts the roster"), as_typed(["pledger", "join", *folder])),
+        (say("The new agency starts its node"), as_typed(["pledger", "node", "run", *folder])),
     ]
 
 
@@ -198,7 +210,7 @@ class _Voting:
     "pledger admit CODE --role clerk --until LAST_DAY",
     "pledger admit CODE OTHER_CODE --root-key /media/stick/root.key",
 )
-@click.argument("codes", metavar="CODE...", nargs=-1, required=True)
+@click.argument("codes", metavar="CODE...", nargs=-1)
 @click.option("--school", metavar="CODE", help="For staff: refuse a request for any other organisation.")
 @click.option("--issuer", metavar="CODE", help="For staff: refuse a request for any other issuer.")
 @click.option("--role", help="For staff: a role in the record schema, such as clerk.")
@@ -247,13 +259,45 @@ def admit(
     rights = _Rights(**typed)
     url = url or command_url(config)
     is_staff = any(value is not None for value in typed.values())
-    requests = [admission.find_request(config, url, code, now().date(), is_staff=is_staff) for code in codes]
+    if not codes:
+        text = say(
+            "the check code that was read out to you. An organisation's first grant also needs --title. A "
+            "vote on agencies needs the root key and its passphrase, and no --role or --until"
+        )
+        is_vote = any(voting.values()) or root_passphrase_file is not None
+        staff_lacks = _staff_lacks(config, rights, passphrase_file, yes=yes)
+        vote_lacks = _vote_lacks(config, _Voting(**voting), root_passphrase_file, yes=yes)
+        check_complete([Lack(["CODE"], text, is_asked=False), *(vote_lacks if is_vote else staff_lacks)])
+    requests = [
+        admit_applicants.find_request(config, url, code, now().date(), is_staff=is_staff) for code in codes
+    ]
     if not is_staff and not isinstance(requests[0].applicant, NewStaff):
         _admit_agencies(config, url, requests, _Voting(**voting), root_passphrase_file, yes=yes)
     elif any(voting.values()):
         raise Usage("--root-key, --network, -o and --overrule are for agencies, and not for staff")
     else:
         _admit_staff(config, url, requests, rights, passphrase_file, yes=yes)
+
+
+def _staff_lacks(
+    config: Config, rights: _Rights, passphrase_file: Path | None, *, yes: bool
+) -> Iterator[Lack]:
+    if rights.role is None:
+        yield Lack(["--role", "ROLE"], say("the role of the member of staff, such as {role}", FIRST_ROLE))
+    if rights.until is None:
+        text = say("the last day of the rights, such as {day}", end_of_school_year(now().date()))
+        yield Lack(["--until", "LAST_DAY"], text)
+    yield from lack_of_yes(yes=yes)
+    yield from lack_of_node_passphrase(config.directory, passphrase_file)
+
+
+def _vote_lacks(
+    config: Config, voting: _Voting, root_passphrase_file: Path | None, *, yes: bool
+) -> Iterator[Lack]:
+    if voting.target is None:
+        yield from lack_of_yes(yes=yes)
+        has_file = voting.root_key_file is not None or is_present(config.directory / ROOT_KEY_FILE)
+        yield from lack_of_root_key(has_file=has_file, root_passphrase_file=root_passphrase_file)
 
 
 def _admit_staff(
@@ -267,8 +311,8 @@ def _admit_staff(
 ) -> None:
     """Show the applicants' school, ask the user to confirm, and grant rights to their keys."""
     with output.progress() as progress:
-        authority = admission.own_authority(config, url, progress, output.remark)
-    applicants = {admission.check_new_staff(config, request, authority) for request in requests}
+        authority = admit_applicants.own_authority(config, url, progress, output.remark)
+    applicants = {admit_applicants.check_new_staff(config, request, authority) for request in requests}
     if len(applicants) > 1:
         raise Usage("these requests are for different schools: admit the staff of one school at a time")
     [applicant] = applicants
@@ -276,32 +320,35 @@ def _admit_staff(
     today = now().date()
     if (rights.school, rights.issuer) != (None, None):
         unit, is_issuer = unit_of(rights.school, rights.issuer)
-        admission.check_requested_unit(applicant, unit, is_issuer=is_issuer)
+        admit_applicants.check_requested_unit(applicant, unit, is_issuer=is_issuer)
+    lacks = list(_staff_lacks(config, rights, passphrase_file, yes=yes))
+    if any(lack_of_node_passphrase(config.directory, passphrase_file)):
+        check_complete(lacks)
+    registrar = agency.unlock(node_passphrase(config.directory, passphrase_file))
+    known = registered_about(agency.outbox(registrar), applicant.unit)
+    if known is None and rights.title is None:
+        text = say(
+            "the name of {unit} on slips and certificates; you may add --town and --telephone", applicant.unit
+        )
+        lacks.append(Lack(["--title", "TITLE"], text))
+    warnings = list(_unit_warnings(applicant.unit, known, rights.title))
+    check_complete(lacks, preview=warnings)
     role, until = _ask_role_and_day(applicant, rights, today)
     schema = agency.roster.record_schema
     kinds = rights.kinds or ALL_KINDS
     scope = scope_for(schema, role, kinds, unit=applicant.unit, is_issuer=applicant.is_issuer)
-    registrar = agency.unlock(node_passphrase(config.directory, passphrase_file))
-    known = registered_about(agency.outbox(registrar), scope.unit)
     names = (rights.title, rights.town, rights.telephone)
-    if known is None:
-        output.remark(say("You have not granted any rights for {unit} before.", scope.unit))
-        if rights.title is None:
-            names = ask_school_details(*names)
-    elif rights.title not in (None, known.title):
-        warning = say(
-            "Warning: {unit} already has staff, and is currently called {title}.",
-            unit=scope.unit,
-            title=known.title,
-        )
-        output.remark(warning)
+    output.remark(*warnings)
+    if known is None and rights.title is None:
+        names = ask_school_details(*names)
     scope = replace(scope, about=changed_about(known, *names))
     check_wanted(say("Grant these rights?"), _rights_text(scope, until), yes=yes)
     granted = []
     for request in requests:
         sent = grant_key(agency, registrar, request.key, scope, now(), valid_from=today, valid_until=until)
         output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
-        granted.append({"check_code": request.check_code, "key": request.key.hex(), "index": sent.index()})
+        index = parse_proof(sent.receipt()).index
+        granted.append({"check_code": request.check_code, "key": request.key.hex(), "index": index})
     value = {"role": role, "unit": scope.unit, "kinds": list(scope.kinds), "until": until.isoformat()}
     output.show(
         value | {"is_issuer": scope.is_issuer, "granted": granted},
@@ -321,15 +368,24 @@ def _admit_staff(
     warn_of_ending_rights(config.directory, today)
 
 
+def _unit_warnings(unit: str, known: UnitDetails | None, title: str | None) -> Iterator[str]:
+    if known is None:
+        yield say("You have not granted any rights for {unit} before.", unit)
+    elif title not in (None, known.title):
+        yield say(
+            "Warning: {unit} already has staff, and is currently called {title}.",
+            unit=unit,
+            title=known.title,
+        )
+
+
 def _ask_role_and_day(
     applicant: NewStaff, rights: _Rights, today: datetime.date
 ) -> tuple[str, datetime.date]:
-    """Return the role and the last day of a grant. Without a terminal, the options have to name both."""
+    """Return the role and the last day of a grant. A person is asked for those that are missing."""
     role = rights.role
     until = rights.until
     if role is None or until is None:
-        if not output.is_attended():
-            raise Usage("a member of staff of {unit} asks for rights: add --role and --until", applicant.unit)
         output.remark(say("A member of staff of {unit} asks for rights.", applicant.unit))
         role = role or output.ask_line(say("Role"), FIRST_ROLE)
         proposed = end_of_school_year(today).isoformat()
@@ -362,32 +418,37 @@ def _admit_agencies(
     yes: bool,
 ) -> None:
     """Show the next roster, ask for confirmation, and vote with the root key."""
-    plan = admission.plan_admission(config, requests)
+    plan = admit_applicants.plan_admission(config, requests)
     before = plan.ballot.before
     draft = plan.ballot.draft
     urls = [request.applicant.url for request in requests if isinstance(request.applicant, NewMember)]
     known = list(dict.fromkeys([*config.networks, *parse_networks(voting.networks)]))
+    vote_lacks = _vote_lacks(config, voting, root_passphrase_file, yes=yes)
+    changes = list(describe_changes(before, draft))
+    check_complete(
+        [*network_lacks(config.url, urls, known), *vote_lacks], preview=[*changes, *_warnings(plan)]
+    )
     networks = ask_networks(config.url, urls, known)
-    output.remark_parts(*describe_changes(before, draft), *describe_members(draft), *_warnings(plan))
+    output.remark_parts(*changes, *describe_members(draft), *_warnings(plan))
     if voting.target is None:
         check_wanted(say("Vote for version {version} of the roster?", draft.version), yes=yes)
         root = unlock_agency_root(config.directory, voting.root_key_file, root_passphrase_file)
         vote = vote_as_agency(draft, draft.ledger, config, root, may_overrule=voting.may_overrule)
-        ballot = admission.cast_votes(config, plan.ballot, [vote.signed_note])
+        ballot = admit_applicants.cast_votes(config, plan.ballot, [vote.signed_note])
         if ballot.is_carried:
-            admission.wait_for_roster(url, draft.version)
+            admit_applicants.wait_for_roster(url, draft.version)
         output.show(ballot_value(ballot), *ballot_lines(ballot))
     else:
         replace_file(voting.target, draft.raw, mode=PUBLIC_MODE)
         here = dir_words(config.directory)
-        path = as_typed([str(voting.target)])
+        post = as_typed(["pledger", "agency", "post", voting.target, "vote.sig"])
         output.show(
             {"draft": str(voting.target), "version": draft.version},
             say("Next: {command}", sign_command(voting.target, "vote.sig", config.directory)),
-            say("Then: {command}", f"pledger agency post {path} vote.sig{here}"),
+            say("Then: {command}", post + here),
         )
     if networks != list(config.networks):
-        admission.open_networks(config, networks)
+        admit_applicants.open_networks(config, networks)
         output.remark(
             say(
                 "A private network was added to node.toml. Restart the node so that it can connect to that "
@@ -396,10 +457,10 @@ def _admit_agencies(
         )
 
 
-def _warnings(plan: admission.AdmissionPlan) -> list[Part]:
+def _warnings(plan: admit_applicants.AdmissionPlan) -> list[str]:
     """Return the warnings for a voter: votes for a competing draft, and a quorum that needs every agency."""
     draft = plan.ballot.draft
-    lines = list[Part]()
+    lines = []
     if plan.other_voters:
         lines.append(
             say(

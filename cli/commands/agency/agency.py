@@ -35,17 +35,18 @@ from cli.terminal.options import (
     LOG_PLACE,
     NODE_PASSPHRASE_OPTION,
     OUTPUT_FILE,
+    TypedPlace,
     as_folder_owner,
     command,
     directory_option,
     group,
+    new_directory_option,
     node_passphrase_option,
     now,
     root_passphrase_option,
     yes_option,
 )
 from cli.terminal.prompts import ask_new_passphrase, check_wanted, take_passphrase
-from ledger.origin import Place
 from node.admin.folder.agency import PUBLIC_FILE, plan_agency, public_value
 from node.admin.folder.cards import (
     CardChanges,
@@ -86,7 +87,7 @@ from pledger.i18n import say
 @click.option(
     "--root-key", "root_key_file", type=FILE, help="Where to write the root key; otherwise into --dir."
 )
-@directory_option
+@new_directory_option
 @node_passphrase_option
 @root_passphrase_option
 def new(
@@ -189,7 +190,7 @@ def passphrase(
 @click.option(
     "--void-from",
     type=LOG_PLACE,
-    help="Cancel the grants that the removed registrars made from this position in the log onwards.",
+    help="Cancel the grants that the removed registrars made from this place in the log onwards.",
 )
 @click.option("--url", "urls", multiple=True, help="The node's new URL.")
 @click.option("--listen", help="The new address and port to bind; only with --url and --root-key.")
@@ -210,7 +211,7 @@ def card(
     rotate: Sequence[str],
     add: Sequence[bytes],
     drop: Sequence[bytes],
-    void_from: Place | None,
+    void_from: TypedPlace | None,
     urls: Sequence[str],
     listen: str | None,
     target: Path | None,
@@ -234,7 +235,8 @@ def card(
     if listen and not (urls and key_file):
         raise Usage("give --listen only with --url and --root-key; otherwise write it into node.toml")
     config = load_config(directory)
-    plan = plan_card(config, CardChanges(rotate=rotate, add=add, drop=drop, void_from=void_from, urls=urls))
+    place = void_from.in_log_of(config.agency) if void_from else None
+    plan = plan_card(config, CardChanges(rotate=rotate, add=add, drop=drop, void_from=place, urls=urls))
     if urls:
         moved_config(config, urls[0], listen)  # refuses a bad --listen before anything is signed
     following = plan.draft.card

@@ -3,26 +3,32 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from datetime import date
 from functools import partial
 from pathlib import Path
 
+import click
+
+from cli.commands.agency.new_agency import sheet_of
 from cli.commands.agency.node_commands import NodeCommands
 from cli.terminal import output
+from cli.terminal.lacks import Lack, check_complete
 from cli.terminal.options import NODE_PASSPHRASE_OPTION, dir_words
-from cli.terminal.prompts import check_wanted, take_passphrase, unlock
+from cli.terminal.prompts import check_wanted, lack_of_passphrase, take_passphrase, unlock
 from cli.wording.answer import Table
 from ledger.entry import Entry
-from ledger.governance.events import Card
+from ledger.errors import WrongPassphrase
+from ledger.governance.public_records import Card
 from node.admin.folder.foreign_cards import look_for_foreign_cards
 from node.admin.folder.keys import RootKey, Rotation, check_root_key_file, read_root_key
-from node.admin.reach.copies import CopyCheck
+from node.admin.reach.clone_check import CopyCheck
 from node.admin.staff.renewal import stored_ending_warnings
 from node.directory.config import Config
 from node.directory.rosters import load_rosters
 from node.directory.stored_passphrase import read_stored_passphrase
-from node.service.folder import ROOT_KEY_FILE
+from node.service.file_inventory import ROOT_KEY_FILE, SHEET_FILE
 from pledger.base import system
 from pledger.base.files import PUBLIC_MODE, is_file, is_present, replace_file
 from pledger.base.keyfile import read_passphrase
@@ -40,7 +46,42 @@ def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
     what = say("the root key in {path}", path)
     with system.as_caller():
         check_root_key_file(path)
-        return unlock(partial(read_root_key, path), root_passphrase_file, what, is_root=True)
+        check_complete(lack_of_root_passphrase(root_passphrase_file))
+        try:
+            return unlock(partial(read_root_key, path), root_passphrase_file, what, is_root=True)
+        except WrongPassphrase as error:
+            error.add_note(_sheet_hint())
+            raise
+
+
+def _sheet_hint() -> str:
+    """Say where the root key's passphrase was written when the agency was made."""
+    directory = click.get_current_context().params.get("directory")
+    return say(
+        "Unless you chose this passphrase, it was written into {path} when the agency was made: see the "
+        "sheet that you were asked to print. Give only the passphrase, not that whole file.",
+        (directory and sheet_of(directory)) or SHEET_FILE,
+    )
+
+
+def lack_of_root_passphrase(root_passphrase_file: Path | None) -> Iterator[Lack]:
+    """Yield the root key's passphrase, unless a file or the environment has it."""
+    for lack in lack_of_passphrase(root_passphrase_file, say("the root key"), is_root=True):
+        yield replace(lack, text=f"{lack.text}. {_sheet_hint()}")
+
+
+def lack_of_root_key(*, has_file: bool, root_passphrase_file: Path | None) -> Iterator[Lack]:
+    """Yield what is missing to unlock the root key: its file and its passphrase."""
+    if not has_file:
+        yield Lack(["--root-key", "ROOT_KEY"], say("the file with the agency's root key"))
+    yield from lack_of_root_passphrase(root_passphrase_file)
+
+
+def lack_of_node_passphrase(directory: Path | None, passphrase_file: Path | None) -> Iterator[Lack]:
+    """Yield the passphrase of the node's keys, unless it is given, or stored for ``directory``."""
+    for lack in lack_of_passphrase(passphrase_file, translated(NODE_KEYS), option=NODE_PASSPHRASE_OPTION):
+        if not (directory and read_stored_passphrase(directory)):
+            yield lack
 
 
 def unlock_agency_root(

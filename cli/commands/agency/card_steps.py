@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from cli.terminal import output
 from cli.terminal.options import (
     now,
 )
+from ledger.origin import format_place
 from node.admin.folder.cards import (
     PostedEntry,
     post_entry_file,
@@ -26,6 +26,7 @@ from node.admin.folder.cards import (
 )
 from node.directory.config import Config, load_config
 from node.directory.rosters import load_rosters
+from pledger.base.system import as_typed
 
 
 def sign_drafted_card(
@@ -62,12 +63,12 @@ def post_card(entry_file: Path, url: str | None, directory: Path) -> None:
 
 
 def show_posted(config: Config, posted: PostedEntry) -> None:
-    """Print the entry's index in the log, the consequences of a new address, and the next command."""
+    """Print the entry's place in the log, the consequences of a new address, and the next command."""
     output.show(
-        {"entry_id": posted.entry.header.entry_id.hex(), "index": posted.index, "url": posted.new_url},
-        f"added to the log of {config.agency} at index {posted.index}; the change is now in force",
+        {"entry_id": posted.entry.header.entry_id.hex(), "index": posted.place.index, "url": posted.new_url},
+        f"added to the log as {format_place(config.agency, posted.place)}; the change is now in force",
         *(_move_lines(config, posted.new_url) if posted.new_url else ()),
-        f"  next: pledger node doctor --dir {shlex.quote(str(config.directory))}",
+        f"  next: pledger node doctor --dir {as_typed([config.directory])}",
     )
 
 
@@ -76,6 +77,7 @@ def _move_lines(config: Config, url: str) -> Iterator[str]:
     if len(load_rosters(config)[0][-1].agencies) > 1:
         yield "  the node notifies the other agencies, and staff computers get the new address from them"
     else:
-        yield f"  if the old address no longer works, each member of staff must run: pledger join {url}"
+        join = as_typed(["pledger", "join", url])
+        yield f"  if the old address no longer works, each member of staff must run: {join}"
     yield "  existing slips, links and awards still use the old address: keep it working, or reissue them"
     yield f"  next: {NodeCommands(config.directory).restart}"

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cli.terminal import output
+from cli.terminal.lacks import Lack, check_complete
 from cli.terminal.options import parse_networks
 from ledger.errors import Malformed
 from ledger.governance.names import check_telephone
@@ -15,7 +16,7 @@ from node.admin.folder.agency import AgencyPlan, free_loopback_url, id_from, pla
 from node.admin.folder.setup import ChosenPassphrases, offline_key_file
 from node.directory.config import Config
 from node.directory.networks import closed_network
-from node.service.folder import SHEET_FILE
+from node.service.file_inventory import SHEET_FILE
 from pledger.base import system
 from pledger.base.files import is_present
 from pledger.base.keyfile import ROOT, check_new_passphrase, read_passphrase
@@ -88,7 +89,7 @@ def check_same_agency(options: AgencyOptions, config: Config) -> None:
         )
 
 
-def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Iterable[str]) -> AgencyPlan:
+def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Sequence[str]) -> AgencyPlan:
     """Ask for missing values, and return the checked settings of an agency. Changes nothing."""
     question = say("Name of the agency that runs the node")
     agency, title = ask_name(question, options.agency, options.agency_title, say("Education authority"))
@@ -107,7 +108,7 @@ def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Iterable[str
 
 
 def ask_networks(
-    own_url: str, urls: Iterable[str], known: Sequence[Network], *, may_decline: bool = False
+    own_url: str, urls: Sequence[str], known: Sequence[Network], *, may_decline: bool = False
 ) -> list[Network]:
     """Ask the operator to allow each private network in ``urls``; return these networks and ``known``.
 
@@ -115,6 +116,7 @@ def ask_networks(
     otherwise any agency could force a newcomer to choose between opening its internal network and not
     joining.
     """
+    check_complete(network_lacks(own_url, urls, known))
     networks = list(known)
     for url in urls:
         if (network := closed_network(url, own_url, networks)) is None:
@@ -124,9 +126,9 @@ def ask_networks(
             url=url,
             network=network,
         )
-        if output.is_attended() and output.ask_yes(question):
+        if output.ask_yes(question):
             networks.append(network)
-        elif output.is_attended() and may_decline:
+        elif may_decline:
             output.remark(say("This node will not connect to {url}.", url))
         else:
             raise Usage(
@@ -136,6 +138,18 @@ def ask_networks(
                 network=network,
             )
     return networks
+
+
+def network_lacks(own_url: str, urls: Iterable[str], known: Sequence[Network]) -> Iterator[Lack]:
+    """Yield an option for each private network in ``urls`` that is not allowed yet."""
+    networks = list(known)
+    for url in urls:
+        if network := closed_network(url, own_url, networks):
+            networks.append(network)
+            text = say(
+                "{url} is a private address, and a node connects only to private networks that you allow", url
+            )
+            yield Lack(["--network", str(network)], text)
 
 
 def chosen_passphrases(options: AgencyOptions) -> ChosenPassphrases:

@@ -14,7 +14,8 @@ from __future__ import annotations
 import csv
 import datetime
 import io
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
@@ -26,10 +27,12 @@ from cli.terminal import output
 from cli.terminal.options import (
     HEX32,
     ISO_DATE,
+    LOCAL_DATE,
     LOG_PLACE,
     NODE_PASSPHRASE_OPTION,
     OUTPUT_FILE,
     Decorated,
+    TypedPlace,
     about_options,
     as_folder_owner,
     both_passphrase_options,
@@ -55,20 +58,25 @@ from ledger.crypto import SigningKey
 from ledger.days import day_of
 from ledger.entry import RECORDS_PUBLIC_MAX
 from ledger.errors import LedgerError
-from ledger.governance.authorization import Authority
-from ledger.governance.events import Grant
-from ledger.origin import Place
+from ledger.governance.authorization import Authority, PlacedGrant
+from ledger.governance.public_records import Grant
+from ledger.origin import Place, format_place
+from ledger.records.rights import kinds_of_role
+from ledger.schema.record_types import RecordSchema
 from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
+from ledger.tlog.proof import parse_proof
 from pledger.base.files import create_file, is_present
 from pledger.base.system import as_typed
 from pledger.errors import Usage
 from pledger.i18n import headings, say, translated
+from pledger.protocol.signed_request import StaffKey
 from pledger.workspace.store.folder import (
     KEY_FILE,
     open_workspace,
 )
 from pledger.workspace.sync.checked_log import state_at_node
+from pledger.workspace.sync.receipts import place_in
 
 if TYPE_CHECKING:
     from node.admin.staff.grants import AgencyDirectory, SentEntry, StaffGrant
@@ -264,7 +272,7 @@ def _send_grants(
     for start in range(0, len(grants), RECORDS_PUBLIC_MAX):
         sent = grant_keys(agency, registrar, grants[start : start + RECORDS_PUBLIC_MAX], now())
         output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
-        sent.index()
+        sent.receipt()
 
 
 def _no_grant_error(unit: str) -> Usage:
@@ -369,41 +377,111 @@ def _advise_widening(
         )
 
 
-@command("revoke", "pledger staff revoke KEY")
-@click.argument("key", type=HEX32)
+@command("revoke", "pledger staff revoke KEY", "pledger staff revoke KEY --since 2026-11-20")
+@click.argument("digits", metavar="KEY")
+@click.option("--since", type=LOCAL_DATE, help="The day since which somebody else may have used the key.")
 @click.option(
     "--suspect-from",
+    "typed_place",
     type=LOG_PLACE,
-    help="Mark the key's entries as suspect from this position in the log onwards.",
+    help="Instead of --since: the exact place in the log from which the key's entries are suspect.",
 )
+@yes_option
 @agency_options
 @node_passphrase_option
 @as_folder_owner
 def revoke_command(
-    key: bytes, suspect_from: Place | None, directory: Path, url: str | None, passphrase_file: Path | None
+    *,
+    digits: str,
+    since: datetime.date | None,
+    typed_place: TypedPlace | None,
+    yes: bool,
+    directory: Path,
+    url: str | None,
+    passphrase_file: Path | None,
 ) -> None:
-    """Revoke the staff KEY. Its earlier records stay valid; a revoked key can never get rights again."""
-    from node.admin.staff.grants import open_agency, revoke_key
+    """Revoke the staff KEY; its first 16 characters are enough. A revoked key can never get rights again.
 
-    agency = open_agency(directory, url)
+    The key's earlier records stay valid, unless --since makes them suspect. That day begins at midnight in
+    this computer's time zone. The command asks for confirmation only in a terminal.
+    """
+    from node.admin.staff import grants
+
+    digits = digits.lower()
+    if not re.fullmatch("[0-9a-f]{16,64}", digits):
+        raise Usage("give at least the first 16 characters of the key: pledger staff list shows the keys")
+    if since and typed_place:
+        raise Usage("give either --since or --suspect-from, not both")
+    agency = grants.open_agency(directory, url)
+    own = agency.target.agency
+    place = typed_place.in_log_of(own) if typed_place else None
+    start = _start_of(since) if since else place
     if agency.is_log_closed:
-        _ban(agency, key)
+        _ban(agency, digits, yes=yes)
         return
-    sent = revoke_key(agency, _unlock_registrar(agency, passphrase_file), key, suspect_from, now())
-    suspect = None if suspect_from is None else f"{suspect_from.era}:{suspect_from.index}"
-    value = {"key": key.hex(), "suspect_from": suspect}
-    line = (
-        say("revoked")
-        if suspect is None
-        else say("revoked; its entries from {suspect} on are marked suspect", suspect)
-    )
+    with output.progress() as progress:
+        authority = grants.newest_authority(agency, progress, output.remark)
+        key = bytes.fromhex(digits) if len(digits) == 64 else grants.key_starting_with(authority, digits)
+        suspect_from, count = (
+            grants.find_suspect_entries(agency, key, start, progress) if start else (None, 0)
+        )
+    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+    rows = _staff_rows(authority, [key], partial(_rights_in, scopes), {})
+    preview: list[Part] = [_staff_table(own, agency.roster.record_schema, rows, HOLDER_COLUMNS)]
+    if isinstance(start, datetime.datetime):
+        preview.append(
+            say("By this computer's clock, that day began at {time} UTC.", f"{start:%Y-%m-%d %H:%M}")
+        )
+    if suspect_from is None:
+        preview.append(say("Its records stay valid. If the key was stolen, add --since DAY."))
+        line = say("revoked")
+    else:
+        preview += _suspicion_lines(format_place(own, suspect_from), count)
+        line = say(
+            "revoked; its entries from {suspect} on are marked suspect", format_place(own, suspect_from)
+        )
+    _confirm_revocation(*preview, yes=yes)
+    sent = grants.revoke_key(agency, registrar, key, suspect_from, now())
+    value = {"key": key.hex(), "suspect_from": _cell_value(suspect_from), "suspect_entries": count}
     _show_sent(agency, sent, value, line)
 
 
-def _ban(agency: AgencyDirectory, key: bytes) -> None:
-    from node.admin.staff.grants import ban_staff_key
+def _start_of(day: datetime.date) -> datetime.datetime:
+    """Return the hour, in UTC, in which a local day began; raise `Usage` if that is still to come."""
+    if day > now().astimezone().date():
+        raise Usage("--since {day} is in the future", day)
+    day = max(day, datetime.date(1970, 1, 2))  # Windows converts no earlier time
+    return datetime.datetime.combine(day, datetime.time()).astimezone(datetime.UTC).replace(minute=0)
 
-    ban_staff_key(agency, key)
+
+def _confirm_revocation(*preview: Part, yes: bool) -> None:
+    """Show what is revoked, and ask in a terminal. A script is not held up: a thief may be signing now."""
+    if output.is_attended() and not yes:
+        check_wanted(say("Revoke this key permanently?"), *preview, yes=False)
+    else:
+        output.remark_parts(*preview)
+
+
+def _suspicion_lines(place: str, count: int) -> list[str]:
+    return [
+        say(
+            "Entries of this key that become suspect, from {place} on: {entries}", place=place, entries=count
+        ),
+        say(
+            "They stay in the log. The node keeps their records out of certificates, links and shares until "
+            "a clerk of the school has checked them in the office and signed them again."
+        ),
+    ]
+
+
+def _ban(agency: AgencyDirectory, digits: str, *, yes: bool) -> None:
+    """Shut a staff key out of this node, without an entry in the closed log."""
+    from node.admin.staff.grants import closed_authority, key_starting_with
+    from node.directory.banned_keys import ban_keys
+
+    key = key_starting_with(closed_authority(agency), digits)
+    _confirm_revocation(key.hex(), yes=yes)
+    ban_keys(agency.path, [key])
     output.show(
         {"key": key.hex(), "suspect_from": None, "entry_id": None, "index": None, "is_banned": True},
         say("revoked: the node in {path} refuses this key from now on. Make a backup.", agency.path),
@@ -418,15 +496,15 @@ def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> 
 
 
 def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], line: str) -> None:
-    """Print the log index of a grant or revocation; raise the error if it was not accepted."""
+    """Print the place of a grant or revocation; raise the error if it was not accepted."""
     from cli.commands.agency.agency_prompts import warn_of_ending_rights
 
     output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
-    index = sent.index()
+    receipt = sent.receipt()
     output.show(
-        {**value, "entry_id": sent.stored.entry_id.hex(), "index": index},
+        {**value, "entry_id": sent.stored.entry_id.hex(), "index": parse_proof(receipt).index},
         line,
-        say("this is entry {index} in the agency's log", index),
+        say("the entry is at {place}", place_in(receipt)),
     )
     warn_of_ending_rights(agency.path, now().date())
 
@@ -442,7 +520,8 @@ def list_command(
 ) -> None:
     """List the grants and revocations of staff keys, from the node's database or the verified public log.
 
-    Showing school and role needs the passphrase. Staff see them only for current rights at their own school.
+    Showing school, role and kinds needs the passphrase. Staff see them only for current rights at their own
+    school. Only the node's database has the day (UTC) on which the node last accepted an entry of a key.
 
     If this computer has both a workspace and an agency, give --dir to list the grants as the registrar.
     """
@@ -462,68 +541,112 @@ def _list_grants(
     """Print the grants as the registrar in ``directory`` sees them, or else as the workspace does."""
     agency = None
     if directory:
-        from node.admin.staff.grants import newest_authority, open_agency
+        from node.admin.staff.grants import last_entry_days, newest_authority, open_agency
         from node.admin.staff.renewal import grants_of_school
 
         agency = open_agency(directory, url)
         target = agency.target
         with output.progress() as progress:
             authority = newest_authority(agency, progress, output.remark)
+        record_schema = agency.roster.record_schema
+        last_days = last_entry_days(agency, authority.grants)
     else:
-        target = open_workspace(home).target()
+        workspace = open_workspace(home)
+        record_schema = workspace.record_schema()
+        last_days = {}
+        target = workspace.target()
         target = replace(target, url=url or target.url)
         with output.progress() as progress:
             authority = state_at_node(target, home, progress, output.remark).authority
-    role_of: RoleOf = _no_role
+    rights_of: RightsOf = partial(_rights_in, {})
     narrow: list[Widening] = []
     try:
         if agency and authority.grants:
             _, scopes = _unlock_with_scopes(agency, authority, passphrase_file, school)
             if school:
                 authority = grants_of_school(authority, scopes, school)
-            role_of = partial(_role_in, scopes)
+            rights_of = partial(_rights_in, scopes)
             narrow = _too_narrow(agency, _grants_at(None, authority, scopes))
         elif authority.grants:
-            role_of = _roles_at_school(home, passphrase_file)
+            rights_of = _rights_at_school(home, passphrase_file)
     except LedgerError as error:
         if school:
             raise
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
     if directory:
         _warn_of_keys(directory, authority)
-    rows = _rows_of_school(authority, role_of, school) if school else _staff_rows(authority, role_of)
+    rows = _staff_rows(authority, {**authority.grants, **authority.revoked}, rights_of, last_days)
+    if school and not (rows := [row for row in rows if school in (row["school"] or "").split(", ")]):
+        raise _no_grant_error(school)
     narrow = [widening for widening in narrow if school in (None, widening.wider.scope.unit)]
-    _show_grants(target.agency, rows, narrow)
+    _show_grants(target.agency, record_schema, rows, narrow)
     if agency:
         _advise_widening(narrow, agency.path, url, passphrase_file, school)
 
 
-def _staff_rows(authority: Authority, role_of: RoleOf) -> list[list[object]]:
-    """Return a row for each grant, and for each key that was revoked without a grant."""
-    granted = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
-    revoked = [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
-    return granted + revoked
+HOLDER_COLUMNS = ("key", "school", "role", "kinds", "from", "until")
+STAFF_COLUMNS = (*HOLDER_COLUMNS, "last_entry", "granted_at", "revoked_at")
 
 
-def _rows_of_school(authority: Authority, role_of: RoleOf, school: str) -> list[list[object]]:
-    """Return the rows of the grants at a school; raise an error if there are none."""
-    found = [row for key in authority.grants for row in _grant_rows(authority, key, role_of, school)]
-    if not found:
-        raise _no_grant_error(school)
-    return found
+def _staff_rows(
+    authority: Authority, keys: Iterable[bytes], rights_of: RightsOf, last_days: Mapping[bytes, datetime.date]
+) -> list[dict[str, Any]]:
+    """Return a row for each grant of the ``keys``, and each key without a grant. None means unknown."""
+    rows = []
+    for key in keys:
+        of_key = dict.fromkeys(STAFF_COLUMNS) | {
+            "key": key.hex(),
+            "last_entry": last_days[key].isoformat() if key in last_days else None,
+            "revoked_at": authority.revoked.get(key),
+        }
+        granted = authority.grants.get(key, ())
+        rows += [of_key | _grant_cells(placed, rights_of(placed.grant)) for placed in granted] or [of_key]
+    return rows
 
 
-def _show_grants(agency: str, rows: Sequence[list[object]], narrow: Sequence[Widening]) -> None:
-    columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
+def _grant_cells(placed: PlacedGrant, rights: Sequence[Scope | StaffKey]) -> dict[str, Any]:
+    return {
+        "school": ", ".join(sorted({right.unit for right in rights})) or None,
+        "role": ", ".join(sorted({right.role for right in rights})) or None,
+        "kinds": sorted({kind for right in rights for kind in right.kinds}) if rights else None,
+        "from": day_of(placed.grant.valid_from).isoformat(),
+        "until": day_of(placed.grant.valid_until).isoformat(),
+        "granted_at": placed.place,
+    }
+
+
+def _staff_table(
+    agency: str, record_schema: RecordSchema, rows: Sequence[Mapping[str, Any]], columns: Sequence[str]
+) -> Table:
+    """Return the rows as a table, with the kinds in the words of ``--kinds``."""
+
+    def text_of(row: Mapping[str, Any], column: str) -> str:
+        cell = row[column]
+        if isinstance(cell, list):
+            allowed = set(kinds_of_role(record_schema, row["role"]))
+            return "all" if allowed and allowed <= set(cell) else ", ".join(cell) or "none"
+        return format_place(agency, cell) if isinstance(cell, Place) else cell or ""
+
+    names = ["valid_from" if column == "from" else column for column in columns]
+    return Table(columns=headings(names), rows=[[text_of(row, column) for column in columns] for row in rows])
+
+
+def _cell_value(cell: object) -> object:
+    """Return a value for JSON, where a place is ``ERA:INDEX``."""
+    return f"{cell.era}:{cell.index}" if isinstance(cell, Place) else cell
+
+
+def _show_grants(
+    agency: str, record_schema: RecordSchema, rows: Sequence[Mapping[str, Any]], narrow: Sequence[Widening]
+) -> None:
     value = {
         "agency": agency,
-        "staff": [dict(zip(columns, row, strict=True)) for row in rows],
+        "staff": [{column: _cell_value(cell) for column, cell in row.items()} for row in rows],
         "too_narrow": list(map(_widening_value, narrow)),
     }
     staff: Table | str
     if rows:
-        cells = [["" if cell is None else cell for cell in row] for row in rows]
-        staff = Table(columns=headings([*columns[:3], "valid_from", *columns[4:]]), rows=cells)
+        staff = _staff_table(agency, record_schema, rows, STAFF_COLUMNS)
     else:
         staff = say(
             "{agency} has not granted rights to any staff yet. To add staff, run pledger invite", agency
@@ -542,17 +665,12 @@ def _warn_of_keys(directory: Path, authority: Authority) -> None:
             output.remark(say("revoked at this node, but not in the log: {key}", key.hex()))
 
 
-RoleOf = Callable[[Grant], tuple[set[str], set[str]]]
-"""Returns the possible schools and roles of a grant, as far as the user can know them."""
+RightsOf = Callable[[Grant], Sequence[Scope | StaffKey]]
+"""Returns the possible schools, roles and kinds of a grant, as far as the user can know them."""
 
 
-def _no_role(_: Grant) -> tuple[set[str], set[str]]:
-    return set(), set()
-
-
-def _role_in(scopes: Mapping[bytes, Scope], grant: Grant) -> tuple[set[str], set[str]]:
-    scope = scopes.get(grant.scope)
-    return ({scope.unit}, {scope.role}) if scope else _no_role(grant)
+def _rights_in(scopes: Mapping[bytes, Scope], grant: Grant) -> list[Scope]:
+    return [scopes[grant.scope]] if grant.scope in scopes else []
 
 
 def _unlock_with_scopes(
@@ -571,45 +689,16 @@ def _unlock_with_scopes(
     return registrar, scopes
 
 
-def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
-    """Return a function that looks up a grant's school and role among the user's colleagues.
+def _rights_at_school(home: Path, passphrase_file: Path | None) -> RightsOf:
+    """Return a function that looks up a grant's rights among the user's colleagues.
 
     The node identifies a grant only by key and last day, so grants that share both show all their roles.
     """
     with open_session(home, passphrase_file, exchanges=False) as session:
         rights = session.colleagues()
-
-    def role_of(grant: Grant) -> tuple[set[str], set[str]]:
-        fitting = [right for right in rights if (right.key, right.until) == (grant.key, grant.valid_until)]
-        return {right.unit for right in fitting}, {right.role for right in fitting}
-
-    return role_of
-
-
-def _grant_rows(
-    authority: Authority, key: bytes, role_of: RoleOf, school: str = ""
-) -> Iterator[list[object]]:
-    """Yield a table row for each grant of a key, or only for the grants at ``school``."""
-    revoked = authority.revoked.get(key)
-    for granted in authority.grants[key]:
-        schools, roles = role_of(granted.grant)
-        if school and school not in schools:
-            continue
-        yield [
-            key.hex(),
-            ", ".join(sorted(schools)) or None,
-            ", ".join(sorted(roles)) or None,
-            day_of(granted.grant.valid_from).isoformat(),
-            day_of(granted.grant.valid_until).isoformat(),
-            f"{granted.place.era}:{granted.place.index}",
-            None if revoked is None else f"{revoked.era}:{revoked.index}",
-        ]
-
-
-def _revoked_row(authority: Authority, key: bytes) -> list[object]:
-    """Return the table row for a staff key that was revoked but never granted."""
-    place = authority.revoked[key]
-    return [key.hex(), None, None, None, None, None, f"{place.era}:{place.index}"]
+    return lambda grant: [
+        right for right in rights if (right.key, right.until) == (grant.key, grant.valid_until)
+    ]
 
 
 RECORDED_FROM = 0.75

@@ -2,33 +2,67 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from cli.terminal.options import is_typed
 from cli.wording.answer import Table
 from ledger.days import hour_text
 from ledger.forks.branches import START
-from ledger.governance.events import KEYS_MAX, Adopt, Card, Governance, Reconcile, Revoke, parse_governance
-from ledger.origin import Head, Place
-from node.reconcile.repair import PlannedEra
+from ledger.forks.reasons import KEY_STOLEN, ROOT_CHANGED
+from ledger.governance.public_records import (
+    KEYS_MAX,
+    Adopt,
+    Card,
+    Governance,
+    Reconcile,
+    Revoke,
+    parse_governance,
+)
+from ledger.origin import Head, Place, format_place, parse_origin
+from node.directory.config import Config
+from node.reconcile.new_era import PlannedEra
+from node.service.agency_files import has_new_root_key
 from pledger.i18n import say
+
+AFTER_A_THEFT = (KEY_STOLEN, ROOT_CHANGED)
 
 _Rows = Iterator[tuple[str, str]]
 
 
-def records_table(ledger_id: bytes, records: Iterable[Governance], before: Card | None = None) -> Table:
+def records_table(ledger_id: bytes, records: Sequence[Governance], before: Card | None = None) -> Table:
     """Return every field of ``records``, unshortened. Keys and addresses that ``before`` lacks are marked."""
     rows = [(say("ledger id"), ledger_id.hex())]
+    agency = next((parse_origin(card.origin).agency for card in records if isinstance(card, Card)), "")
     for record in records:
-        rows += _rows(record, before)
+        rows += _rows(record, agency, before)
     return Table(columns=[say("what"), say("value")], rows=rows, title=say("The root key signs:"))
 
 
-def plan_table(era: PlannedEra) -> Table:
-    """Return the table of a repair's opening, with the revocations in the entries that it moves."""
-    table = records_table(era.ledger_id, map(parse_governance, era.plan.all_bodies))
-    moved = [[say("moved revocation"), _revoke_text(revoke)] for revoke in era.plan.moved_revokes()]
-    return replace(table, rows=[*table.rows, *moved])
+def plan_table(era: PlannedEra, *, is_full: bool) -> Table:
+    """Return the table of a repair's opening, with the revocations that it moves and the entries it rejects.
+
+    Unless ``is_full``, leave out the node's keys and the hashes, which nobody could compare with anything.
+    """
+    records = list(map(parse_governance, era.plan.all_bodies))
+    entries = [
+        (say("moved revocation"), _revoke_text(revoke, era.origin.agency))
+        for revoke in era.plan.moved_revokes()
+    ]
+    entries += [
+        (say("reject the entry"), f"{entry.entry_id.hex()[:16]} ({entry.rule})")
+        for entry in era.plan.lists.rejected
+    ]
+    table = records_table(era.ledger_id, records)
+    if is_full:
+        return replace(table, rows=[*table.rows, *entries])
+    rows = [*_decision_rows(records, era.origin.agency), *entries]
+    return replace(table, rows=rows, title=say("The root key signs (-v shows all keys and hashes):"))
+
+
+def needs_full_table(config: Config, reason_code: str) -> bool:
+    """Return whether to show all keys and hashes: with ``-v``, after a theft, and with a new root key."""
+    return is_typed("verbose") or reason_code in AFTER_A_THEFT or has_new_root_key(config)
 
 
 def decisions_of(era: PlannedEra) -> list[Governance]:
@@ -45,16 +79,28 @@ def decisions_of(era: PlannedEra) -> list[Governance]:
     return decisions
 
 
-def _rows(record: Governance, before: Card | None) -> _Rows:
+def _decision_rows(records: Iterable[Governance], agency: str) -> _Rows:
+    """Yield the rows that give somebody power or take it away."""
+    for record in records:
+        if isinstance(record, Card):
+            yield from ((say("registrar keys"), key.hex()) for key in record.registrar_keys)
+            yield from ((say("addresses"), url) for url in record.urls)
+            yield from _dropped_rows(record, agency)
+        elif not isinstance(record, Adopt | Reconcile):
+            yield from _rows(record, agency, None)
+
+
+def _rows(record: Governance, agency: str, before: Card | None) -> _Rows:
     match record:
         case Card():
             yield from _card_rows(record, before)
+            yield from _dropped_rows(record, agency)
         case Adopt():
             yield from _adopt_rows(record)
         case Reconcile():
             yield from _reconcile_rows(record)
         case Revoke():
-            yield say("revoke the staff key"), _revoke_text(record)
+            yield say("revoke the staff key"), _revoke_text(record, agency)
         case _:
             raise AssertionError(record.kind)  # a new kind of draft needs its rows first
 
@@ -68,8 +114,11 @@ def _card_rows(card: Card, before: Card | None) -> _Rows:
     for what, values in _card_values(card).items():
         for value in values:
             yield what if value in old_values[what] else say("{what} (new)", what), value
+
+
+def _dropped_rows(card: Card, agency: str) -> _Rows:
     for key, place in card.void_from.items():
-        yield say("cancel the grants made by"), _since_text(key, place)
+        yield say("cancel the grants made by"), _since_text(key, agency, place)
     if len(card.system_keys) == KEYS_MAX:
         yield say("system keys left out"), say("all older keys; a repair cannot move their entries")
 
@@ -113,9 +162,13 @@ def _card_values(card: Card) -> dict[str, list[str]]:
     }
 
 
-def _revoke_text(revoke: Revoke) -> str:
-    return revoke.key.hex() if revoke.suspect_from is None else _since_text(revoke.key, revoke.suspect_from)
+def _revoke_text(revoke: Revoke, agency: str) -> str:
+    return (
+        revoke.key.hex()
+        if revoke.suspect_from is None
+        else _since_text(revoke.key, agency, revoke.suspect_from)
+    )
 
 
-def _since_text(key: bytes, place: Place) -> str:
-    return say("{key} since {era}:{index}", key=key.hex(), era=place.era, index=place.index)
+def _since_text(key: bytes, agency: str, place: Place) -> str:
+    return say("{key} since {place}", key=key.hex(), place=format_place(agency, place))

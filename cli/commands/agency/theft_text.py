@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from cli.commands.agency.node_commands import NodeCommands
-from ledger.origin import parse_origin
+from ledger.origin import format_place, parse_origin
 from node.admin.repair.theft import DatedGrant, TheftReport
 from node.directory.config import FILE_NAME, Config
 from pledger.base.system import as_typed
@@ -57,9 +57,12 @@ def grant_lines(config: Config, report: TheftReport) -> Iterator[str]:
             "did not make. To see schools and roles: pledger staff list --dir {dir}",
             folder,
         )
-    for grant in map(_grant_value, shown):
-        words = [grant["key"], "--suspect-from", grant["granted_at"], "--dir", str(config.directory)]
-        yield say("  {day}: pledger staff revoke {options}", day=grant["granted_on"], options=as_typed(words))
+    for grant in shown:
+        place = format_place(config.agency, grant.placed.place)
+        words = [grant.placed.grant.key.hex(), "--suspect-from", place, "--dir", str(config.directory)]
+        yield say(
+            "  {day}: pledger staff revoke {options}", day=grant.day.isoformat(), options=as_typed(words)
+        )
 
 
 def new_root_lines(config: Config, report: TheftReport) -> Iterator[str]:

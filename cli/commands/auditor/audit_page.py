@@ -19,8 +19,8 @@ from cli.commands.auditor.ledger_verdict import AuditOutcome, added_lines
 from ledger.days import day_number, day_of
 from ledger.forks.reasons import REASON_TEXTS
 from ledger.governance.authorization import Authority, valid_grants
-from ledger.governance.events import Reconcile
-from ledger.log.state import ChainState
+from ledger.governance.public_records import Reconcile
+from ledger.log.chain import ChainState
 from ledger.origin import Place
 from ledger.verify.agency import AgencyVerifier
 from ledger.verify.findings import findings_of
@@ -28,9 +28,9 @@ from ledger.verify.log import LogVerifier
 from pledger.base.files import hash_file, is_file
 from pledger.base.version import VERSION
 from pledger.i18n import current, say, say_word, translated, translated_under
-from pledger.look.fork_drawing import fork_picture
-from pledger.look.style import templates
 from pledger.spoken import date_text
+from pledger.theme.fork_drawing import fork_picture
+from pledger.theme.style import templates
 
 BARS_MAX = 36
 """Maximum number of bars in a log's growth chart, not counting the last bar of each era."""
@@ -128,7 +128,7 @@ def render_report(
 
 
 def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
-    state = agency.standing.state
+    state = agency.fork_choice.state
     assert state is not None
     history = agency.counted()
     growth = []
@@ -139,7 +139,7 @@ def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
     return AgencyPart(
         title=title,
         state=state,
-        certified_size=agency.standing.certified_size(log),
+        certified_size=agency.fork_choice.certified_size(log),
         sizes={branch.origin.era: size for branch, size in history},
         first_day=growth[0][1] if growth else 0,
         bars=list(_bars([(era, count) for era, _, count in growth])),

@@ -16,20 +16,28 @@ from ledger import codec
 from ledger.days import day_of, hour_text, start_of_hour
 from ledger.errors import Malformed
 from ledger.excerpt.view import Confirmation, LoggedLeaf
-from ledger.governance.events import parse_governance
+from ledger.governance.public_records import Adopt, Card, Erasure, Grant, Reconcile, Revoke, parse_governance
 from ledger.governance.roster import AGENCIES_MAX
+from ledger.log.chain import reconcile_of
 from ledger.log.leaf import Leaf
-from ledger.log.state import reconcile_of
-from ledger.origin import Place
-from ledger.proofs.entry_name import format_place
+from ledger.origin import Place, format_place
 from ledger.proofs.judge import ProvenRecord
 from ledger.records.endings import Sort, sort_of
-from pledger.dossier.log_tail import LogTail, TailRow
+from ledger.sentence import Sentence
+from pledger.audit.log_tail import LogTail, TailRow
 from pledger.i18n import current, headings, say, say_word, translated
-from pledger.look.fork_drawing import fork_lines
+from pledger.theme.fork_drawing import fork_lines
 
 WIDTH = 100
-_COLUMNS = ("place", "entry", "hash", "previous", "received", "author", "what")
+_COLUMNS = ("place", "hash", "previous", "received", "author", "what")
+_PUBLIC_KINDS = {
+    Card.kind: Sentence("keys and addresses"),
+    Adopt.kind: Sentence("roster adopted"),
+    Grant.kind: Sentence("rights granted"),
+    Revoke.kind: Sentence("key revoked"),
+    Reconcile.kind: Sentence("log repaired"),
+    Erasure.kind: Sentence("records erased"),
+}
 
 
 def log_value(tail: LogTail) -> dict[str, Any]:
@@ -83,18 +91,17 @@ def _row_value(row: TailRow) -> dict[str, Any]:
     }
 
 
-def log_lines(tail: LogTail) -> Iterator[str]:
-    """Yield a log's title, its rows, how far it is certified, and its forks."""
-    has_earlier = tail.size > tail.history[-1].size
+def log_lines(tail: LogTail, own_key: bytes | None) -> Iterator[str]:
+    """Yield a log's title, its rows, how far it is certified, and its forks. ``own_key`` reads "you"."""
     yield say(
-        "{origin}: {count} entry, showing the last {shown}",
-        origin=say("{origin} and earlier eras", tail.origin) if has_earlier else tail.origin,
+        "The log of {agency}: {count} entry, showing the last {shown}",
+        agency=tail.origin.agency,
         count=tail.size,
         shown=len(tail.rows),
-        plural="{origin}: {count} entries, showing the last {shown}",
+        plural="The log of {agency}: {count} entries, showing the last {shown}",
     )
     yield from _table_lines(tail, headings(_COLUMNS))
-    yield from _row_lines(tail, tail.rows)
+    yield from _row_lines(tail, tail.rows, own_key)
     yield _certified_text(tail)
     if drawing := list(fork_lines(tail.graph, current())):
         yield from ("", say("History of the log of {agency}", tail.origin.agency), *drawing)
@@ -103,10 +110,10 @@ def log_lines(tail: LogTail) -> Iterator[str]:
     yield from map(translated, tail.warnings)
 
 
-def news_lines(known: LogTail, tail: LogTail) -> Iterator[str]:
+def news_lines(known: LogTail, tail: LogTail, own_key: bytes | None) -> Iterator[str]:
     """Yield what is new in a ``tail`` that begins with the last known entry."""
     yield from (translated(repair.text) for repair in tail.repairs[len(known.repairs) :])
-    yield from _row_lines(tail, tail.rows[1:])
+    yield from _row_lines(tail, tail.rows[1:], own_key)
     if tail.confirmation != known.confirmation:
         yield _certified_text(tail)
     yield from (translated(text) for text in tail.warnings if text not in known.warnings)
@@ -118,18 +125,17 @@ def wrapped(lines: Iterable[str]) -> Iterator[str]:
         yield from textwrap.wrap(line, WIDTH, break_on_hyphens=False) or [""]
 
 
-def _row_lines(tail: LogTail, rows: Iterable[TailRow]) -> Iterator[str]:
+def _row_lines(tail: LogTail, rows: Iterable[TailRow], own_key: bytes | None) -> Iterator[str]:
     for row in rows:
-        place = f"{row.place.era}/{row.place.index}"
+        place = format_place(tail.origin.agency, row.place)
         if leaf := row.leaf:
-            is_person = row.key_role in ("staff", None)
+            person = say("you") if leaf.header.author == own_key else leaf.header.author.hex()[:8]
             cells = [
                 place,
-                leaf.header.entry_id.hex()[:16],
                 leaf.hash.hex()[:8],
                 leaf.prev.hex()[:8],
                 hour_text(leaf.received_hour),
-                leaf.header.author.hex()[:8] if is_person else say_word("key_role", str(row.key_role)),
+                person if row.key_role in ("staff", None) else say_word("key_role", str(row.key_role)),
                 _content_text(leaf, row.key_role),
             ]
             yield from _table_lines(tail, cells)
@@ -140,8 +146,8 @@ def _row_lines(tail: LogTail, rows: Iterable[TailRow]) -> Iterator[str]:
 def _table_lines(tail: LogTail, cells: Sequence[str]) -> list[str]:
     """Return a row of the table. A long last cell continues in its own column."""
     *first, last = cells
-    place_width = max(5, *(len(f"{state.era}/{state.size}") for state in tail.history))
-    widths = (place_width, 16, 8, 8, 14, 11)
+    ends = (format_place(tail.origin.agency, Place(state.era, state.size)) for state in tail.history)
+    widths = (max(map(len, ends)), 8, 8, 14, 11)
     start = "".join(f"{cell:{width}}  " for cell, width in zip(first, widths, strict=True))
     return textwrap.wrap(last, WIDTH, initial_indent=start, subsequent_indent=" " * len(start))
 
@@ -151,9 +157,8 @@ def _certified_text(tail: LogTail) -> str:
         return say("No entry is certified by other agencies.")
     end = tail.confirmation.end
     return say(
-        "Certified up to {era}/{index}: {signers}.",
-        era=str(end.era),
-        index=str(end.index - 1),
+        "Certified up to {place}: {signers}.",
+        place=format_place(tail.origin.agency, Place(end.era, end.index - 1)),
         signers=_signers_text(tail.confirmation, NAMES_SHOWN),
     )
 
@@ -208,11 +213,14 @@ def _sort_of(leaf: Leaf, key_role: str | None) -> Sort | None:
 
 
 def _content_text(leaf: Leaf, key_role: str | None) -> str:
-    if sort := _sort_of(leaf, key_role):
-        return say("ending of a record") if sort == "ending" else say("promise of endings")
+    sort = _sort_of(leaf, key_role)
+    if sort == "ending":
+        return say("a record withdrawn, corrected or erased")
+    if sort == "promise":
+        return say("routine marker of release 0.6.0")
     if not leaf.header.is_public:
-        return say("up to {count} private records", leaf.header.records_count)
-    kinds = Counter(map(_kind_of, leaf.entry.bodies))
+        return say("private records")
+    kinds = Counter(translated(_PUBLIC_KINDS.get(kind, kind)) for kind in map(_kind_of, leaf.entry.bodies))
     return ", ".join(kind if count == 1 else f"{kind} ({count})" for kind, count in kinds.items())
 
 

@@ -19,7 +19,7 @@ from cli.terminal.options import ADDRESS, command, home_option
 from cli.terminal.trust import named_trust, own_invitation
 from ledger.errors import LedgerError, MissingData
 from ledger.forks.branches import START
-from ledger.forks.standing import limits_of
+from ledger.forks.fork_choice import limits_of
 from ledger.governance.roster import Roster, members_of, parse_roster
 from ledger.log.layout import (
     Progress,
@@ -31,16 +31,16 @@ from ledger.origin import Origin
 from ledger.sentence import Sentence, joined
 from ledger.verify.rosters import read_rosters
 from ledger.verify.trust import Trust
+from pledger.audit import archive
+from pledger.audit.addresses import is_address, open_source
+from pledger.audit.archive import eras_of
+from pledger.audit.certified_checkpoints import Offers, audit_offers
+from pledger.audit.histories import read_branch
+from pledger.audit.mirror import Publication, open_copy, publish
+from pledger.audit.snapshot import NodeSnapshot, snapshot_of
+from pledger.audit.sources import DirectorySource, HttpSource, branches_in
 from pledger.base.files import disk_errors
 from pledger.base.system import as_typed
-from pledger.dossier import archive
-from pledger.dossier.addresses import is_address, open_source
-from pledger.dossier.archive import eras_of
-from pledger.dossier.certificates import Offers, audit_offers
-from pledger.dossier.histories import read_branch
-from pledger.dossier.publishing import Publication, open_copy, publish
-from pledger.dossier.snapshot import NodeSnapshot, snapshot_of
-from pledger.dossier.sources import DirectorySource, HttpSource, branches_in
 from pledger.errors import Rewritten
 from pledger.i18n import say, translated
 from pledger.protocol.invitation import URL_FORM, invitation_to, is_invitation, parse_invitation
@@ -141,11 +141,12 @@ def export(urls: Sequence[str], target: str, ledger: str | None, home: Path) -> 
             )
         )
     value |= {"ledger_id": sources.ledger_id.hex(), "caveats": caveats}
+    verify = as_typed(["pledger", "verify", target, "--ledger", sources.recent_invitation()])
     output.show(
         {**value, "missing": missing, "uncertified": uncertified},
         written,
         *(f"  the log of {name} is missing: no source has it" for name in missing),
-        f"  verify it anywhere: pledger verify {as_typed([target])} --ledger {sources.recent_invitation()}",
+        f"  verify it anywhere: {verify}",
         *map(translated, caveats),  # that invitation would hide them
     )
     if missing:
@@ -188,7 +189,8 @@ def _write_folder(sources: _Sources, target: str, step: Progress) -> tuple[dict[
             say("note: {origin}: the source lacks entries that {folder} has", origin=origin, folder=target)
         )
     value = {"published": target, "new_files": result.files, "behind": list(map(str, result.behind))}
-    return value, f"{target}: {result.files} new files of ledger {sources.rosters[0].ledger}"
+    written = f"wrote the folder {target}: {result.files} new files of ledger {sources.rosters[0].ledger}"
+    return value, f"{written}. For a single file, give a name that ends in .zip"
 
 
 def _merge(sources: _Sources, place: str, step: Progress) -> Publication:
@@ -209,7 +211,7 @@ def _merge(sources: _Sources, place: str, step: Progress) -> Publication:
     if offers is None:
         return results[0]
     found = audit_offers(*open_copy(place), sources.ledger_id, offers, step)
-    forked = {agency.agency for agency in found.agencies if agency.standing.open_branches()}
+    forked = {agency.agency for agency in found.agencies if agency.fork_choice.open_branches()}
     harmless = {path for result in results for path in result.confirmed if path.agency not in forked}
     return Publication(
         files=sum(result.files for result in results),

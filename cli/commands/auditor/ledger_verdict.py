@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 
 from cli.terminal import output
+from cli.terminal.options import chosen_directory
 from ledger.errors import VerificationError
 from ledger.forks.graph import ForkGraph, fork_graph
-from ledger.log.layout import Progress
+from ledger.log.layout import Progress, Source
 from ledger.origin import parse_origin
 from ledger.tlog.policy import Policy
 from ledger.verify.changes import LedgerChange, audited_counts, log_changes, roster_changes
+from ledger.verify.earlier_copy import compare_with_earlier, states_of
 from ledger.verify.ledger import Audit
-from ledger.verify.outside import require_witnesses
+from ledger.verify.outside_witnesses import require_witnesses
 from ledger.verify.report import Level, LogProblem
-from ledger.verify.since import compare_with_earlier, states_of
 from ledger.verify.trust import Trust
+from pledger.audit.addresses import is_agency_folder, open_source
+from pledger.audit.verify_ledger import audit_place
 from pledger.base.workers import judging_ahead, judging_on
-from pledger.dossier.audit import audit_place
+from pledger.errors import Undone
 from pledger.i18n import say, translated
 
 
@@ -45,6 +49,24 @@ class AuditOutcome:
     """The graph of each forked log by agency, and of each repaired log if the caller has asked."""
 
 
+def open_place(place: str) -> AbstractContextManager[Source]:
+    """Open a ledger's published files, or the logs that an agency's directory stores."""
+    if not is_agency_folder(place):
+        return open_source(place)
+    from node.directory.config import load_config  # an auditor needs no database
+    from node.service.stored_files import open_stored_files
+
+    config = load_config(Path(place))
+    if config.has_remote_store and config.directory.resolve() != chosen_directory().resolve():
+        # A stranger's server would learn this computer's address, and any password in PGPASSWORD.
+        raise Undone(
+            "{path} names a PostgreSQL server on another machine, which was not contacted. If this is your "
+            "own agency, set PLEDGER_DIR to that folder. Otherwise ask the agency for a dossier",
+            place,
+        )
+    return open_stored_files(config)
+
+
 def verify_ledger(
     place: str, trust: Trust, requirements: Requirements, dask: str | None, *, with_graphs: bool = False
 ) -> AuditOutcome:
@@ -62,6 +84,7 @@ def verify_ledger(
                     trust.ledger_id,  # its rosters are compared with the trusted ones below
                     "leaf",
                     progress=_bar(step, requirements.since),
+                    open_place=open_place,
                     judge_ahead=judge_ahead,
                 )
             )
@@ -72,6 +95,7 @@ def verify_ledger(
                 trust,
                 requirements.level,
                 progress=_bar(step, place),
+                open_place=open_place,
                 judge_ahead=judge_ahead,
                 compared=None if old is None else states_of(old),
             )
@@ -86,7 +110,7 @@ def verify_ledger(
         # The graphs are made here, because the files must still be open.
         forked = {problem.agency for problem in new.report.problems if problem.code == "log.forked"}
         drawn = (agency for agency in new.agencies if with_graphs or agency.agency in forked)
-        graphs = {agency.agency: graph for agency in drawn if (graph := fork_graph(agency.standing))}
+        graphs = {one.agency: graph for one in drawn if (graph := fork_graph(one.agency, one.fork_choice))}
         return replace(outcome, graphs=graphs)
 
 

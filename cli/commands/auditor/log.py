@@ -16,11 +16,12 @@ from cli.terminal.options import ADDRESS, command, home_option, is_typed
 from cli.terminal.trust import await_own_entries, find_ledger, ledger_option, node_option, one_place
 from cli.wording.answer import Answer
 from ledger.errors import LedgerError, MissingData, VerificationError
-from ledger.proofs.entry_name import format_place
+from ledger.origin import format_place
+from pledger.audit.addresses import open_source
+from pledger.audit.log_tail import LAST_DEFAULT, LogTail, TailReader
+from pledger.audit.sources import HttpSource
+from pledger.base.files import is_present
 from pledger.client.http_client import HttpClient
-from pledger.dossier.addresses import open_source
-from pledger.dossier.log_tail import LAST_DEFAULT, LogTail, TailReader
-from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.protocol.heads import HeadList
@@ -69,8 +70,8 @@ def log_command(
 ) -> None:
     """Show the last entries of a log, the hashes that chain them, and how far the log is certified.
 
-    A row has an entry's place (ERA/INDEX), its id, its hash, and the hash of the row before. Private records
-    are padded, so only their largest possible number is shown.
+    A row has an entry's place (AGENCY/ERA/INDEX), its hash, and the hash of the row before. The log does not
+    tell what private records contain.
 
     Without --agency it shows the log of your own agency, or of the one whose node you name. If you have no
     agency, it shows the end of every log. Needs no passphrase.
@@ -80,6 +81,7 @@ def log_command(
     trust, place, node = find_ledger(one_place(dossier, url), ledger, home)
     if node is not None and agency in (None, node.agency) and not follow:
         _await_own_entries(home)
+    own_key = _own_key(home)
     with open_source(place, node) as source, output.progress() as progress:
         reader = TailReader(source, trust, progress)
         if follow and reader.holder is None:
@@ -90,12 +92,24 @@ def log_command(
         tails, errors = (
             _read_each(reader, last) if agency is None else ({agency: reader.read(agency, last)}, [])
         )
-    answer = _answer(reader, tails, place, errors)
+    answer = _answer(reader, tails, place, errors, own_key)
     if not follow:
         output.show_answer(answer)
     output.show(answer.value, *answer.parts)
     output.remark(*map(output.text_of, answer.errors), say("Waiting for new entries. To stop, press Ctrl-C."))
-    _follow(reader, place, node, agency, tails)
+    _follow(reader, place, node, agency, tails, own_key=own_key)
+
+
+def _own_key(home: Path) -> bytes | None:
+    """Return the public key of this computer's workspace, if there is one."""
+    if not is_present(home / "staff.toml"):
+        return None
+    from pledger.workspace.store.folder import open_workspace  # an auditor need not load the databases
+
+    try:
+        return open_workspace(home).public_key()
+    except LedgerError:  # the log can be read without a sound workspace; its key is then shown in digits
+        return None
 
 
 def _await_own_entries(home: Path) -> None:
@@ -118,7 +132,11 @@ def _read_each(reader: TailReader, last: int) -> tuple[dict[str, LogTail], list[
 
 
 def _answer(
-    reader: TailReader, tails: Mapping[str, LogTail], place: str, errors: Sequence[LedgerError]
+    reader: TailReader,
+    tails: Mapping[str, LogTail],
+    place: str,
+    errors: Sequence[LedgerError],
+    own_key: bytes | None,
 ) -> Answer:
     """Return the logs as text and JSON. The top level of the JSON repeats the only log, or the node's own."""
     lines = []
@@ -134,7 +152,7 @@ def _answer(
                 url=place,
             )
             lines.append(copy)
-        lines += [*log_lines(tail), ""]
+        lines += [*log_lines(tail, own_key), ""]
     caveats = list(dict.fromkeys(text for tail in tails.values() for text in tail.caveats))
     lines += map(translated, caveats)
     for tail in list(tails.values())[:1]:
@@ -151,7 +169,13 @@ def _answer(
 
 
 def _follow(
-    reader: TailReader, url: str, node: NodeName | None, agency: str | None, tails: dict[str, LogTail]
+    reader: TailReader,
+    url: str,
+    node: NodeName | None,
+    agency: str | None,
+    tails: dict[str, LogTail],
+    *,
+    own_key: bytes | None,
 ) -> NoReturn:
     """Print whatever reaches a node, of one agency or of all. A node that restarts is waited for."""
     digest = None
@@ -169,7 +193,9 @@ def _follow(
                     changed = {row.agency for row in heads.rows if row.size and agency in (None, row.agency)}
                     for name in sorted(changed):
                         try:
-                            tails[name] = _show_news(reader, name, tails.get(name), is_alone=bool(agency))
+                            tails[name] = _show_news(
+                                reader, name, tails.get(name), own_key, is_alone=bool(agency)
+                            )
                         except MissingData as error:
                             output.remark(say("warning: {text}", error))
                     digest = None if _is_outdated(heads, tails) else heads.digest
@@ -186,13 +212,15 @@ def _is_outdated(heads: HeadList, tails: dict[str, LogTail]) -> bool:
     return any(shown.get(row.log, 0) > row.size for row in heads.rows)
 
 
-def _show_news(reader: TailReader, agency: str, known: LogTail | None, *, is_alone: bool) -> LogTail:
+def _show_news(
+    reader: TailReader, agency: str, known: LogTail | None, own_key: bytes | None, *, is_alone: bool
+) -> LogTail:
     """Print what a log has gained. The last known entry is read again: its hash stands for all before it."""
     if known is not None:
         last = known.rows[-1]
         tail = reader.read(agency, sys.maxsize, since=last.place)
         if tail.rows and tail.rows[0].leaf == last.leaf:
-            if lines := list(news_lines(known, tail)):
+            if lines := list(news_lines(known, tail, own_key)):
                 value = log_value(tail)
                 del value["entries"][0]
                 output.show(value, *([] if is_alone else [f"{tail.origin}:"]), *wrapped(lines))
@@ -202,7 +230,7 @@ def _show_news(reader: TailReader, agency: str, known: LogTail | None, *, is_alo
             say("warning: the entry shown as {place} is no longer there. The log now ends so:", place)
         )
     tail = reader.read(agency, LAST_DEFAULT)
-    output.show(log_value(tail), *wrapped(log_lines(tail)))
+    output.show(log_value(tail), *wrapped(log_lines(tail, own_key)))
     return tail
 
 

@@ -12,8 +12,8 @@ from pathlib import Path
 import click
 
 from cli.commands.auditor.chain_text import entry_facts, entry_value
-from cli.commands.auditor.file_text import informant_facts
-from cli.commands.auditor.verdict_output import file_answer, finish_by
+from cli.commands.auditor.file_text import status_facts
+from cli.commands.auditor.verdict_output import finish_by, single_answer
 from cli.commands.school.own_records import describe_own
 from cli.terminal import output
 from cli.terminal.options import (
@@ -28,12 +28,11 @@ from cli.terminal.prompts import open_session
 from cli.terminal.trust import await_published, find_ledger, ledger_option, node_option, one_place
 from cli.wording.answer import Answer
 from ledger.errors import LedgerError
-from ledger.origin import Place
-from ledger.proofs.entry_name import format_place
+from ledger.origin import Place, format_place
 from ledger.proofs.verdict import FileReport
-from pledger.dossier.addresses import open_source
-from pledger.dossier.log_tail import TailReader
-from pledger.dossier.single import SingleVerifier
+from pledger.audit.addresses import open_source
+from pledger.audit.log_tail import TailReader
+from pledger.audit.verify_record import SingleVerifier
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.protocol.node_name import NodeName
@@ -68,8 +67,9 @@ def show_command(
 ) -> None:
     """Show an entry of any log: its author, signature, hashes and cosigners. Or show one of your records.
 
-    ENTRY is the 16 digits that append and log print, or a place: AGENCY/ERA/INDEX. In your own agency's log
-    the index is enough. The entry is checked as by pledger verify, and needs no workspace.
+    ENTRY is a place, as append and log print it: AGENCY/ERA/INDEX. In your own agency's log the index is
+    enough. An entry's id of 16 digits works too. The entry is checked as by pledger verify, and needs no
+    workspace.
 
     Only the workspace knows a RECORD, and the records of an entry. It is opened, with its passphrase, if you
     give an id and no other source. There the first six digits are enough.
@@ -131,8 +131,8 @@ def _entry_answer(name: str, report: FileReport) -> Answer:
     """Describe an entry below its verdict, even if it awaits cosignatures, or its log has forked."""
     proven = next(iter(report.proven), None)
     facts = entry_facts(report.named, proven) if report.named else ()
-    verdict = file_answer(
-        name, report, list(map(translated, report.caveats)), [*facts, *informant_facts(report)]
+    verdict = single_answer(
+        name, report, list(map(translated, report.caveats)), [*facts, *status_facts(report)]
     )
     value = {
         "headline": report.headline,

@@ -1,4 +1,4 @@
-"""Recognises drafts, votes and backups that somebody has given to ``pledger verify``.
+"""Recognises PDFs, links, drafts, votes and backups that somebody has given to ``pledger verify``.
 
 A file that cannot be verified with public keys gets no verdict. Instead an error says what type of file it
 is, and how to check it.
@@ -12,6 +12,13 @@ from ledger.sentence import Sentence
 from pledger.errors import Usage
 
 _UNVERIFIABLE = (
+    (
+        rb"%PDF-",
+        Sentence(
+            "{path} is a PDF, which carries no proof. If it shows a link or a QR code, verify that instead: "
+            "pledger verify LINK --ledger INVITATION"
+        ),
+    ),
     (
         rb"pledger\x20backup \d",
         Sentence(
@@ -51,3 +58,17 @@ def check_is_public(path: str, beginning: bytes) -> None:
     for pattern, text in _UNVERIFIABLE:
         if re.match(pattern, beginning):
             raise Usage(text, path)
+
+
+def check_is_no_other_link(target: str) -> None:
+    """Raise `Usage` for the address of a node's page, other than the whole link of a certificate."""
+    if re.match(r"https?://[^#]+/family/?(#|$)", target):
+        raise Usage(
+            "this is the link of an access slip, which only its holder should open. Ask for a certificate's "
+            "link instead"
+        )
+    if re.match(r"https?://[^#]+/check/?(#|%23|$)", target):
+        raise Usage(
+            "this is not the whole link of a certificate, which ends in # and 32 letters and digits. Copy it "
+            "again, and put it in quotes, or open it in a browser"
+        )

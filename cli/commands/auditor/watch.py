@@ -15,10 +15,10 @@ from cli.terminal import output
 from cli.terminal.options import ADDRESS, FOLDER, command, home_option, network_option, now, parse_networks
 from cli.terminal.trust import own_invitation
 from ledger.sentence import Sentence
+from pledger.audit.addresses import open_named_node
+from pledger.audit.monitor import Monitor, Observation, Round
 from pledger.client.http_client import TIMEOUT_S
 from pledger.client.networks import Network
-from pledger.dossier.addresses import open_named_node
-from pledger.dossier.monitor import Monitor, Observation, Round
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.protocol.invitation import Invitation, parse_invitation

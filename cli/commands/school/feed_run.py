@@ -106,6 +106,7 @@ def _value(run: FeedRun) -> dict[str, Any]:
 
 def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
     if run.account:
+        yield from map(translated, run.account.date_orders)
         yield translated(run.account.summary)
     yield say(
         "Unchanged: {unchanged}. New: {new}. Changed: {changed}. Skipped at the family's request: "

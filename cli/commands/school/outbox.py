@@ -26,11 +26,11 @@ from ledger.crypto import SigningKey
 from ledger.days import day_of
 from ledger.errors import LedgerError
 from ledger.sentence import Sentence
-from pledger.errors import Busy, DamagedWorkspace, Usage
+from pledger.errors import Busy, DamagedWorkspace, EntriesRefused, Usage
 from pledger.i18n import headings, say, say_word, translated
 from pledger.news import News
 from pledger.protocol.environment import HOUR_MS
-from pledger.protocol.messages import ProblemAnswer, UnconfirmedAddress, Unreachable, is_refusal
+from pledger.protocol.messages import ProblemAnswer, UnconfirmedAddress, Unreachable, is_damage, is_refusal
 from pledger.protocol.signed_request import ask_newest
 from pledger.workspace.catch_up import catch_up, fetch_missing_records
 from pledger.workspace.families.shares import fetch_ended_shares
@@ -46,10 +46,13 @@ from pledger.workspace.sync.session import Session, hold_session, time_text
 REPORTED_FINDINGS = ("certified", "moved", "sent_again", "contradicts", "cut_off")
 """The results of renewing a receipt that the JSON answer reports. The other results appear in ``outbox
 list``, or as warnings."""
+_CONTENT_REFUSED = ("bodies_refused", "copy_refused")
 FIRST_S = 1.0
 LONGEST_S = 300.0
 """Longest pause between attempts, in seconds. An outage can last long, and a request every five minutes costs
 little."""
+DAMAGE_LISTED_S = 2.0
+"""Seconds that a node needs to list a damaged record that it has just found. A second attempt resends it."""
 sleep = time.sleep
 """Waits between two attempts. Tests replace this function to bring a node back."""
 
@@ -67,6 +70,8 @@ class _SendAttempt:
     """False if another command uses the workspace."""
     refused: int = 0
     """Number of refused entries in the outbox. They are not sent again automatically."""
+    newly_refused: int = 0
+    """Number of entries that were refused in this attempt, or whose lost content the node has refused."""
     lost: int = 0
     """Number of refused entries that the node had accepted earlier and then lost."""
     unconfirmed: int = 0
@@ -89,6 +94,7 @@ def send_command(
     """Send the entries that are waiting in the outbox, oldest first. Sending an entry twice is harmless.
 
     The command also downloads newly certified receipts, and resends any entries that the node has lost.
+    If the node refuses any of this, the exit code is 4.
     """
     if named and not again:
         raise Usage("an ENTRY can be specified only with --again: waiting entries are always sent together")
@@ -98,8 +104,8 @@ def send_command(
     attempt = _try_to_send(workspace, signer, again=again, named=named)
     pauses_s = pauses(random.random)
     attempts = [attempt]
-    while wait and attempt.is_temporary:
-        pause = next(pauses_s)
+    while (wait and attempt.is_temporary) or (len(attempts) == 1 and is_damage(attempt.stopped)):
+        pause = next(pauses_s) if wait else DAMAGE_LISTED_S
         output.remark(
             say(
                 "{problem}; trying again in {count} s (press Ctrl-C to stop; nothing will be lost)",
@@ -142,6 +148,7 @@ def _try_to_send(
         with hold_session(workspace, signer, output, now) as session:
             if again:
                 _requeue_refused(session.outbox, named)
+            refused_before = {entry.entry_id for entry in _refused_entries(session.outbox)}
             result = catch_up(session, "receipts", "send")
             if result.error is None:
                 fetch_missing_records(session)
@@ -152,6 +159,8 @@ def _try_to_send(
         return _SendAttempt(stopped=error, is_temporary=True, has_begun=False)
     delivery = result.delivery
     renewal = result.renewal
+    newly_refused = {entry.entry_id for entry in refused} - refused_before
+    newly_refused.update(one.stored.entry_id for one in renewal.findings if one.word in _CONTENT_REFUSED)
     return _SendAttempt(
         entries=(*(outcome.signed for outcome in delivery.outcomes), *waiting),
         outcomes=delivery.outcomes,
@@ -159,6 +168,7 @@ def _try_to_send(
         stopped=result.error,
         is_temporary=is_temporary(result.error),
         refused=len(refused),
+        newly_refused=len(newly_refused),
         lost=sum(entry.receipt is not None for entry in refused),
         unconfirmed=renewal.unconfirmed,
     )
@@ -229,6 +239,9 @@ def _show_attempts(tries: Sequence[_SendAttempt]) -> None:
         )
     elif not (entries or last.unconfirmed or is_lacking):
         parts.insert(0, say("no entries are waiting"))
+    if not answer.errors and (count := last.newly_refused):
+        error = EntriesRefused("entries that were refused, for the reasons above: {entries}", count)
+        answer = replace(answer, errors=(error,))
     output.show_answer(replace(answer, parts=tuple(parts)), **entry_ids, unconfirmed=last.unconfirmed)
 
 

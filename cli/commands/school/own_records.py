@@ -16,6 +16,7 @@ from cli.commands.school.record_text import (
 from cli.terminal.prompts import update_receipts
 from cli.wording.answer import Answer
 from ledger.days import hour_text
+from ledger.origin import parse_origin
 from ledger.records.record import Record
 from ledger.tlog.proof import TlogProof
 from pledger.i18n import say, say_word, translated
@@ -47,10 +48,9 @@ class CheckedReceipt:
     def line(self) -> str:
         names = ", ".join(self.cosigned)
         return say(
-            "receipt   valid: index {index} in log {origin}, received {hour}, included in a signed "
+            "receipt   valid: {place}, received {hour}, included in a signed "
             "checkpoint of {count} entries; {certified}",
-            index=self.proof.index,
-            origin=self.origin,
+            place=parse_origin(self.origin).place(self.proof.index),
             hour=hour_text(self.hour),
             count=self.size,
             certified=say("certified by a quorum, cosigned by {agencies}", names)

@@ -34,6 +34,7 @@ def verdicts_value(checked: Verdicts) -> dict[str, Any]:
                 "rule": verdict.rule,
                 "text": verdict.text,
                 "existing": verdict.existing.hex() if verdict.existing else None,
+                "is_suspect": verdict.existing in checked.suspect,
                 "recorded_by": verdict.signer.hex() if verdict.signer else None,
                 "since": hour_text(verdict.hour) or None,
                 "command": correction_command(checked.problem(draft, verdict))
@@ -94,7 +95,18 @@ def waiting_text(plan: ListPlan) -> str:
 
 
 def known_parts(plan: ListPlan) -> Iterator[Part]:
-    """Yield a table of the first records that the ledger has already, with their signers."""
+    """Yield a table of the first records that the ledger has already, with their signers.
+
+    A warning about suspect records comes first.
+    """
+    if plan.suspect:
+        yield say(
+            "The ledger's record for {count} row is suspect, because it was signed with a key that has been "
+            "reported stolen. A clerk has to check it in pledger office, under Signed.",
+            plan.suspect,
+            plural="The ledger's records for {count} rows are suspect, because they were signed with a key "
+            "that has been reported stolen. A clerk has to check them in pledger office, under Signed.",
+        )
     if plan.verdicts is None or not plan.known:
         return
     known = [pair for pair in plan.verdicts.pairs() if pair[1].word == "recorded"]

@@ -16,11 +16,13 @@ from cli.terminal.options import HEX32
 from cli.terminal.trust import find_ledger
 from ledger.governance.roster import Roster
 from ledger.log.leaf import parse_leaf
+from ledger.origin import parse_origin
 from ledger.sentence import Sentence
 from ledger.tlog.proof import parse_proof
+from pledger.audit.sources import HttpSource
 from pledger.base.files import PUBLIC_MODE, is_file, is_present, read_file, replace_file
+from pledger.base.system import as_typed
 from pledger.client.http_client import HttpClient
-from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.protocol.messages import Procedure
@@ -28,7 +30,7 @@ from pledger.protocol.pace import certificate_wait_s
 from pledger.workspace.store.database import DATABASE_FILE
 from pledger.workspace.store.outbox import entry_named
 from pledger.workspace.sync.due_receipts import note_certified
-from pledger.workspace.sync.places import Cards, ProvenPlace, fetch_place, read_cards
+from pledger.workspace.sync.receipt_checks import Cards, ProvenPlace, fetch_place, read_cards
 
 POLL_S = 1.0
 """Seconds between two requests. A checkpoint is certified some seconds after it is published."""
@@ -99,12 +101,13 @@ def _receipt_value(place: ProvenPlace, entry_id: bytes, target: Path) -> dict[st
 
 
 def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str]:
+    entry = parse_origin(place.checkpoint.origin).place(place.index)
     if len(roster.agencies) == 1:
         return [
             say(
-                "saved the receipt for entry {index} in {path}. It is final, because this ledger has no "
+                "saved the receipt for entry {place} in {path}. It is final, because this ledger has no "
                 "other agency that could cosign it",
-                index=place.index,
+                place=entry,
                 path=target,
             )
         ]
@@ -112,9 +115,9 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
     if place.is_certified:
         return [
             say(
-                "saved the receipt in {path}: entry {index} is certified, cosigned by {agencies}",
+                "saved the receipt in {path}: entry {place} is certified, cosigned by {agencies}",
                 path=target,
-                index=place.index,
+                place=entry,
                 agencies=names,
             )
         ]
@@ -129,8 +132,8 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
             missing=missing,
         ),
         say(
-            "the uncertified receipt is saved in {path}; to keep waiting, type: pledger prove --receipt "
-            "{path} -o {path}",
-            target,
+            "the uncertified receipt is saved in {path}; to keep waiting, type: {command}",
+            path=target,
+            command=as_typed(["pledger", "prove", "--receipt", target, "-o", target]),
         ),
     ]

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+from ledger.origin import parse_origin
 from ledger.records.record import Record
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import parse_note
 from ledger.tlog.proof import parse_proof
 from pledger.i18n import say
 from pledger.protocol.procedures import checkpoint_in
+from pledger.spoken import value_text
 from pledger.workspace.store.history import LaterChange
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
@@ -62,14 +64,14 @@ def change_value(session: Session, later: LaterChange | None) -> dict[str, Any] 
     return {"what": later.what, "record": name, "pupil": _right_pupil(session, later), "state": state}
 
 
-def change_text(session: Session, later: LaterChange) -> str:
+def change_text(session: Session, later: LaterChange, *, id_digits: int = 64) -> str:
     """Return a record's later change in words."""
-    name = later.record.hash.hex()
-    reason = later.record.fields.get("reason_code", "")
+    name = later.record.hash.hex()[:id_digits]
+    reason = value_text("reason_code", later.record.fields.get("reason_code", ""), {})
     pupil = _right_pupil(session, later) or say("not in the register")
     texts = {
         "corrected": say("corrected by record {record}", name),
-        "withdrawn": say("withdrawn ({reason}) by record {record}", reason=reason, record=name),
+        "withdrawn": say("{reason} (record {record})", reason=reason, record=name),
         "moved": say("moved to the correct pupil, {pupil}, as record {record}", pupil=pupil, record=name),
     }
     return texts[later.what] if later.is_sent else say("{change} (not sent yet)", texts[later.what])
@@ -110,20 +112,19 @@ def earlier_lines(stored: OutboxEntry) -> list[str]:
 
 def _earlier_line(earlier: dict[str, Any], entry: str, *, is_other_era: bool) -> str:
     """Return the line about a replaced receipt: from before a repair of the log, or evidence of a fork."""
-    index = earlier["index"]
+    place = parse_origin(earlier["origin"]).place(earlier["index"])
     size = earlier["checkpoint_size"]
     if is_other_era:
         return say(
-            "before    index {index} of {origin}; a repair moved the entry to a new era of the log. For the "
-            "old receipt, type: pledger show {entry} --json",
-            index=index,
-            origin=earlier["origin"],
+            "note: a repair moved the entry from {place} to a new era of the log. For the old receipt, type: "
+            "pledger show {entry} --json",
+            place=place,
             entry=entry,
         )
     return say(
-        "evidence  an earlier receipt belongs to a conflicting history of the log: index {index}, "
+        "warning: an earlier receipt is evidence of a conflicting history of the log: {place}, "
         "checkpoint of {count} entries. For that receipt, type: pledger show {entry} --json",
-        index=index,
+        place=place,
         count=size,
         entry=entry,
     )

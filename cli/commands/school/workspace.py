@@ -5,7 +5,6 @@ The other commands of the group are in the modules that `cli.main.SUBCOMMANDS` n
 
 from __future__ import annotations
 
-import datetime
 from dataclasses import asdict
 from pathlib import Path
 
@@ -16,8 +15,6 @@ from cli.terminal import output
 from cli.terminal.options import (
     EXISTING_FILE,
     FOLDER,
-    HEX32,
-    ISO_DATE,
     check_mode,
     command,
     group,
@@ -58,7 +55,7 @@ def backup_command(session: Session, folder: Path) -> None:
     "restore",
     "pledger workspace restore /media/stick",
     "pledger workspace restore --lost",
-    "pledger workspace restore --lost --since 2026-11-20 --set-aside   (own computer, passphrase forgotten)",
+    "pledger workspace restore --lost --set-aside   (own computer, passphrase forgotten)",
 )
 @click.argument("backup", metavar="[FILE]", required=False, type=click.Path(path_type=Path, exists=True))
 @click.option(
@@ -75,8 +72,6 @@ def backup_command(session: Session, folder: Path) -> None:
     is_flag=True,
     help="Show what to do if you have forgotten a passphrase, or a computer with a key is lost or stolen.",
 )
-@click.option("--key", type=HEX32, help="The lost public key. Default: the key of this workspace.")
-@click.option("--since", type=ISO_DATE, help="The day since which somebody else may have used the key.")
 @click.option("--set-aside", is_flag=True, help="Archive this workspace, so that a new key can be made.")
 @home_option
 @passphrase_option
@@ -86,8 +81,6 @@ def restore_command(
     url: str,
     backup_passphrase_file: Path | None,
     is_lost: bool,
-    key: bytes | None,
-    since: datetime.date | None,
     set_aside: bool,
     home: Path,
     passphrase_file: Path | None,
@@ -97,12 +90,11 @@ def restore_command(
     If FILE is a folder, the newest backup in it is used. Lists and pupils that are already in the workspace
     are kept. The agency's node must be reachable, so that erased records are not restored.
 
-    --lost needs no FILE and no passphrase; --key, --since and --set-aside belong to it. With --since the
-    command searches the node's log for the point from which the key's entries are suspect.
+    --lost needs no FILE and no passphrase; --set-aside belongs to it.
     """
-    check_mode("is_lost", own=("key", "since", "set_aside"), shared=("home",))
+    check_mode("is_lost", own=("set_aside",), shared=("home",))
     if is_lost:
-        report_loss(home, key, since, set_aside=set_aside)
+        report_loss(home, set_aside=set_aside)
         return
     if backup is None:
         raise Usage("give the backup's file or folder. If your key or passphrase is lost, add --lost")

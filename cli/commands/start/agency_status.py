@@ -5,25 +5,23 @@ The command loads this module only where it finds an agency's folder, so that st
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from dataclasses import asdict
 from pathlib import Path
-from typing import Any
 
 from cli.commands.agency.agency_prompts import known_node_passphrase
 from cli.commands.agency.doctor_text import finding_lines, finding_value, replication_lines
 from cli.commands.agency.roster_text import ballot_lines, voters_text
 from cli.commands.start.status_section import (
-    NodeStatus,
+    NodeView,
     Section,
     joined_sections,
     node_section,
-    parse_status,
     with_network,
 )
 from cli.terminal import output
 from cli.terminal.options import dir_words, now
 from ledger.errors import LedgerError
-from node.admin.membership.admission import fetch_next_version
+from node.admin.membership.admit_applicants import fetch_next_version
 from node.admin.reach.local_address import ANSWER_S
 from node.admin.server.doctor import Examination, examine_directory
 from node.directory.config import Config, load_config
@@ -31,12 +29,13 @@ from node.directory.stored_passphrase import read_stored_passphrase
 from pledger.base import system
 from pledger.client.http_client import HttpClient
 from pledger.i18n import say, translated
+from pledger.protocol.status import NodeStatus, Status
 from pledger.workspace.store.folder import kept_request
 
 
 def agency_status(
     directory: Path, passphrase_file: Path | None, *, has_workspace: bool
-) -> tuple[Section, NodeStatus | None]:
+) -> tuple[Section, NodeView | None]:
     """Return the agency's section of the status output, and its node's status if the node answers.
 
     If the user also has a workspace, a passphrase in the environment is for the staff key, and is not used.
@@ -53,27 +52,29 @@ def agency_status(
             unread = Section(lines=[say("Node and votes are not shown, because node.toml cannot be read.")])
             return joined_sections(unread, doctor), None
         config = load_config(directory)
-        status = None
-        if examined.status is not None and examined.status.get("agency") == config.agency:
+        view = None
+        if examined.status is not None and examined.status.agency == config.agency:
             with HttpClient(examined.url, ANSWER_S) as client:
-                status = with_network(parse_status(examined.status), client)
-        votes = _votes_section(config, here, status)
-    if status is None:
+                view = with_network(examined.status, client)
+        votes = _votes_section(config, here, view)
+    if view is None:
         silent = Section(
             value={"url": examined.url, "is_recording": False},
             lines=[say("The node does not answer at {url}.", examined.url)],
         )
         return joined_sections(silent, votes, doctor), None
-    replicas = _replication_section(examined.status or {})
-    return joined_sections(node_section(examined.url, status), replicas, votes, doctor), status
+    replicas = _replication_section(view.status)
+    return joined_sections(node_section(examined.url, view.status), replicas, votes, doctor), view
 
 
-def _replication_section(status: Mapping[str, Any]) -> Section:
+def _replication_section(status: Status) -> Section:
     """Say where the records are replicated, and how far each partner is behind."""
-    return Section(value={"replication": status.get("replication")}, lines=replication_lines(status))
+    if isinstance(status, NodeStatus) and status.replication:
+        return Section(value={"replication": asdict(status.replication)}, lines=replication_lines(status))
+    return Section(value={"replication": None})
 
 
-def _votes_section(config: Config, here: str, status: NodeStatus | None) -> Section:
+def _votes_section(config: Config, here: str, view: NodeView | None) -> Section:
     """Describe the open votes: on the agency's own request to join, or on the next roster."""
     try:
         if request := kept_request(config.directory):
@@ -84,7 +85,7 @@ def _votes_section(config: Config, here: str, status: NodeStatus | None) -> Sect
                 command=f"pledger join{here}",
             )
             return Section(value={"check_code": request.check_code}, lines=[line])
-        silent = [member.agency for member in status.members if member.answers is False] if status else []
+        silent = [member.agency for member in view.members if member.answers is False] if view else []
         votes = fetch_next_version(config, silent)
     except (LedgerError, OSError) as error:
         lines = [say("Votes are not shown: {problem}", output.text_of(error))]

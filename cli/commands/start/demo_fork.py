@@ -36,16 +36,16 @@ def fork_by_clone(run: DemoRun, agency: str) -> CausedFork:
     Raises `Usage` while another fork is not repaired, because nothing is certified then.
     """
     for name in AGENCIES:
-        if not run.status(name)["is_sequencing"]:
+        if not run.status(name).is_sequencing:
             raise Usage("the node of {agency} does not record: type pledger repair --dir {agency}", name)
-    origin = run.status(agency)["origin"]
+    origin = run.status(agency).origin
     local_id = f"new-{secrets.token_hex(2)}"
     wait_until_certified(run, {})
     # The copies take turns, so that neither hears of the other before it has recorded.
     with _stopped(run, agency):
         _copy_folder(run, agency)
         with _clone_running(run), _sending_to_clone(run, f"{agency}-clerk-2"):
-            run.wait(lambda: run.status(CLONE)["is_sequencing"])
+            run.wait(lambda: run.status(CLONE).is_sequencing)
             at_clone = _enrol(run, f"{local_id}-a", f"{agency}-clerk-2")
     at_node = _enrol(run, f"{local_id}-b", f"{agency}-clerk")
     run.tell(f"{agency}: its node was cloned, and each copy enrolled a different pupil")
@@ -123,5 +123,5 @@ def _enrol(run: DemoRun, local_id: str, home: str) -> dict[str, Any]:
 
 def _has_proof(run: DemoRun, agency: str, origin: str) -> bool:
     """Return whether an agency's node has proven the fork of a log, and has stored the second branch."""
-    forks = [log["fork"] for log in run.status(agency)["logs"] if log["origin"] == origin]
-    return any(fork and fork["is_proven"] and fork["branches"] for fork in forks)
+    forks = [log.fork for log in run.status(agency).logs if log.origin == origin]
+    return any(fork and fork.is_proven and fork.branches for fork in forks)

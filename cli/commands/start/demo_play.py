@@ -63,6 +63,7 @@ def _script(run: DemoRun, agency: str) -> str:
         ': "${prompt_before_demo=$PS1}"',
         f'PS1="(demo {agency}) $prompt_before_demo"',
         f"echo 'You are the operator of {agency} and one of its clerks. To switch, type {others}.'",
+        'echo "This shell has moved to the folder of the demo: $PWD"',
         "echo 'The nodes are at $DISTRICT, $SPORT and $CENTRE.'",
     ]
     return "".join(f"{line}\n" for line in lines)
@@ -70,13 +71,13 @@ def _script(run: DemoRun, agency: str) -> str:
 
 def play(run: DemoRun) -> None:
     """Fork a log on request, and play the other clerks after each repair, until the process is stopped."""
-    origins = {agency: run.status(agency)["origin"] for agency in AGENCIES}
+    origins = {agency: run.status(agency).origin for agency in AGENCIES}
     while True:
         time.sleep(LOOK_S)
         run.check_processes()
         for agency in AGENCIES:
             try:
-                if origins[agency] != (origin := run.status(agency)["origin"]):
+                if origins[agency] != (origin := run.status(agency).origin):
                     origins[agency] = origin
                     resend_as_colleagues(run, agency)
                     run.tell(f"repaired as {origin}; your colleagues have resent their records")

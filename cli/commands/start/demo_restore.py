@@ -8,8 +8,8 @@ import shutil
 
 from cli.commands.start.demo_run import DemoRun, wait_until_certified
 from cli.terminal.prompts import open_session
-from node.service.folder import ROOT_KEY_FILE
-from node.service.health import partners_in
+from node.service.file_inventory import ROOT_KEY_FILE
+from pledger.base.system import as_typed
 from pledger.workspace.recording.portfolio import fetch_portfolio
 
 PUPIL = "sp-01"
@@ -29,7 +29,7 @@ def lose_and_restore(run: DemoRun, agency: str, partner: str) -> int:
     shutil.move(folder / ROOT_KEY_FILE, safe)
     shutil.rmtree(folder)
     run.tell(f"{agency}: its folder was deleted, and there is no backup")
-    invitation = run.pledger(f"invite --dir {partner}")["invitation"]
+    invitation = as_typed([run.pledger(f"invite --dir {partner}")["invitation"]])
     restored = run.pledger(f"node restore --from {invitation} --root-key {safe.name} --yes --dir {agency}")
     shutil.move(safe, folder / ROOT_KEY_FILE)  # a visitor's repair looks for it there
     run.start_nodes(agency)
@@ -51,5 +51,6 @@ def _read_records(run: DemoRun, agency: str) -> int:
 
 
 def _is_replicated(run: DemoRun, agency: str) -> bool:
-    partners = partners_in(run.status(agency))
-    return bool(partners) and all(partner["has_replica"] and not partner["behind_s"] for partner in partners)
+    replication = run.status(agency).replication
+    partners = replication.partners if replication else []
+    return bool(partners) and all(partner.has_replica and not partner.behind_s for partner in partners)

@@ -24,7 +24,7 @@ from pledger.base import system
 from pledger.base.files import open_to_append
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import Unreachable
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.status import NodeStatus, fetch_status
 
 STOP_TIMEOUT_S = 10
 """A node needs much less time to finish its commit. After this time it is killed."""
@@ -100,7 +100,7 @@ class DemoRun:
 
         def takes_entries(agency: str) -> bool:
             status = self.status(agency)
-            return bool(status["size"] and status["is_sequencing"])
+            return bool(status.size and status.is_sequencing)
 
         self.wait(lambda: all(map(takes_entries, agencies)))
 
@@ -108,10 +108,12 @@ class DemoRun:
         """Return the passphrase of all clerks."""
         return (self.directory / "passphrase").read_text("utf-8").strip()
 
-    def status(self, agency: str) -> dict[str, Any]:
+    def status(self, agency: str) -> NodeStatus:
         """Return the status of a node. Raises `Unreachable` if the node does not answer."""
         with HttpClient(self.urls[agency]) as client:
-            return client.run(fetch_json("/v1/status"))
+            status = client.run(fetch_status())
+        assert isinstance(status, NodeStatus), "the demo starts no standby and no reader"
+        return status
 
     def check_processes(self) -> None:
         """Raise `StoreError` with the last lines of the log if a process has ended."""
@@ -177,10 +179,10 @@ def wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str,
     def is_certified() -> bool:
         """Update ``sizes``, and return whether each node has all logs, long enough and cosigned in full."""
         nodes = [run.status(agency) for agency in AGENCIES]
-        sizes.update({node["agency"]: node["size"] for node in nodes})
-        ends = {(node["origin"], node["size"]) for node in nodes}
+        sizes.update({node.agency: node.size for node in nodes})
+        ends = {(node.origin, node.size) for node in nodes}
         return all(sizes[agency] >= size for agency, size in at_least.items()) and all(
-            ends <= {(log["origin"], log["certified_size"]) for log in node["logs"]} for node in nodes
+            ends <= {(log.origin, log.certified_size) for log in node.logs} for node in nodes
         )
 
     run.wait(is_certified)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import click
 
 from cli.terminal import output
+from cli.terminal.lacks import Lack, check_complete, invitation_lack
 from cli.terminal.options import (
     ADDRESS,
     OUTPUT_FILE,
@@ -26,7 +28,7 @@ from cli.terminal.options import (
     unit_options,
     yes_option,
 )
-from cli.terminal.prompts import take_passphrase, warn_of_cloud
+from cli.terminal.prompts import lack_of_passphrase, take_passphrase, warn_of_cloud
 from ledger.errors import Conflict
 from pledger.base.files import is_present
 from pledger.errors import Usage
@@ -108,12 +110,15 @@ def join(
 
     The command creates your keys and prints a check code. Read the code out to whoever is admitting you.
 
+    With both --agency and --school, you also become the clerk of that organisation once the agency is
+    admitted.
+
     If the command is interrupted, run it again to continue. Staff can also run it again to fetch the node's
     new keys. If the node has moved, give its new address instead of the invitation. Telephone the agency
     first: pupils' records will be sent to the address that you give.
     """
-    is_staff = bool(school or issuer)
     is_agency = any(typed[name] for name in AGENCY_OPTIONS)
+    is_staff = bool(issuer or (school and not is_agency))
     if is_staff + is_agency + recovery > 1:
         raise Usage(
             "choose only one way to join: as staff (--school or --issuer), as an agency (--agency), or as "
@@ -137,6 +142,9 @@ def join(
         root_key_file=typed.pop("root_key_file"),
         recovery_code=typed.pop("recovery_code"),
         yes=yes,
+        school=school,
+        home=home,
+        passphrase_file=passphrase_file,
     )
     if recovery:
         if recovery_passphrase_file is None:
@@ -144,9 +152,7 @@ def join(
         if target:
             join_dialog.write_recovery_key(target, AgencyOptions(**typed), recovery_passphrase_file)
         else:
-            join_dialog.join_as_recovery_holder(
-                parse_invitation(invitation), AgencyOptions(**typed), recovery_passphrase_file
-            )
+            join_dialog.join_as_recovery_holder(invitation, AgencyOptions(**typed), recovery_passphrase_file)
     else:
         parsed = parse_invitation(invitation) if invitation else None
         join_dialog.join_as_agency(parsed, AgencyOptions(**typed), admission)
@@ -174,6 +180,8 @@ def _join_as_staff(
     what = say("the new staff key in {home}", home) if is_new else say("the staff key in {home}", home)
     passphrase = cache(lambda: take_passphrase(passphrase_file, what, is_new=is_new))
     if is_new:
+        lacks = _staff_lacks(typed, has_unit=bool(school or issuer))
+        check_complete([*lacks, *lack_of_passphrase(passphrase_file, what)])
         invitation = parse_invitation(typed)
         if school is None and issuer is None and not invitation.unit:
             school = output.ask_line(say("Code of your organisation")) or None
@@ -186,20 +194,28 @@ def _join_as_staff(
     else:
         workspace, node = _reconnect(open_workspace(home), typed, school, issuer)
         with output.progress() as progress:
-            standing = fetch_key_status(workspace, node, progress, output.remark)
-        if standing == "revoked":
+            status = fetch_key_status(workspace, node, progress, output.remark)
+        if status == "revoked":
             raise Conflict(
                 "the key in {home} has been permanently revoked. For the next steps, type: pledger "
                 "workspace restore --lost",
                 home,
             )
-        is_granted = standing == "granted"
+        is_granted = status == "granted"
     code = (
         None
         if is_granted
         else ask_for_rights(workspace, lambda: workspace.unlock(passphrase()), now().date())
     )
     _show_workspace(workspace, code)
+
+
+def _staff_lacks(invitation: str, *, has_unit: bool) -> Iterator[Lack]:
+    if not invitation:
+        yield invitation_lack()
+    if not (has_unit or (invitation and parse_invitation(invitation).unit)):
+        text = say("the code of your organisation; to join as an agency, give --agency NAME instead")
+        yield Lack(["--school", "SCHOOL"], text)
 
 
 def _reconnect(

@@ -7,31 +7,42 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
 
-from cli.commands.agency.agency_prompts import unlock_root_key
+from cli.commands.agency.agency_prompts import lack_of_root_key, unlock_root_key
 from cli.commands.agency.new_agency import (
     AgencyOptions,
     check_same_agency,
     chosen_passphrases,
     key_lines,
+    network_lacks,
     plan_new_agency,
     sheet_of,
 )
+from cli.commands.agency.node_commands import NodeCommands
 from cli.commands.agency.roster_text import describe_changes, describe_members
 from cli.commands.agency.signed_records import records_table
+from cli.commands.start.first_clerk import (
+    SchoolOptions,
+    clerk_lines,
+    clerk_passphrase,
+    make_clerk,
+    plan_clerk,
+)
 from cli.terminal import output
-from cli.terminal.options import dir_words, now
-from cli.terminal.prompts import check_wanted, take_passphrase
+from cli.terminal.lacks import Lack, check_complete, invitation_lack, lack_of_yes
+from cli.terminal.options import dir_words, is_typed, now, parse_networks
+from cli.terminal.prompts import check_wanted, lack_of_passphrase, take_passphrase
 from ledger.governance.roster import Roster
 from node.admin.folder import setup
-from node.admin.folder.agency import check_new_key_file
+from node.admin.folder.agency import check_new_key_file, free_loopback_url
 from node.admin.folder.keys import RootKey, make_recovery_key, read_recovery_key
 from node.admin.membership import joining
+from node.admin.membership.founding import FirstClerk
 from node.admin.membership.joining import InvitedLedger
 from node.directory.config import Config, load_config
 from pledger.base.files import check_not_empty, is_present
@@ -41,6 +52,7 @@ from pledger.i18n import say
 from pledger.protocol.check_code import parse_code
 from pledger.protocol.invitation import Invitation, parse_invitation
 from pledger.protocol.messages import ProblemAnswer, Unreachable
+from pledger.workspace.store.folder import check_no_workspace, check_unit
 
 LOOK_S = 1.0
 """Seconds between polls of the inviting node, while a new agency waits for the votes."""
@@ -54,21 +66,32 @@ class JoinOptions:
     root_key_file: Path | None
     recovery_code: str | None
     yes: bool
+    school: str | None
+    """The organisation whose clerk the operator becomes, with a workspace in ``home``."""
+    home: Path
+    passphrase_file: Path | None
 
 
 def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admission: JoinOptions) -> None:
     """Create an agency or resume an earlier attempt, ask for admission, then open the log."""
     directory = options.directory
+    if admission.school:
+        check_unit(admission.school)
+        if not setup.is_begun(directory):  # later, the workspace may be that of an interrupted attempt
+            check_no_workspace(admission.home)
     if setup.is_begun(directory):
         ledger = _resume(invitation, options)
         made = None
-    elif invitation is None:
-        raise Usage("specify the invitation. Any agency of the ledger can print it with pledger invite")
     else:
-        ledger = joining.fetch_ledger(invitation)
+        fetched = joining.fetch_ledger(invitation) if invitation else None
+        check_complete(_request_lacks(fetched, options, admission))
+        assert fetched is not None
+        ledger = fetched
         plan = plan_new_agency(options, ledger.rosters[0].ledger, joining.node_urls(ledger))
         made = joining.begin_agency(plan, ledger, chosen_passphrases(options))
         output.remark(*key_lines(directory, [str(plan.root_key_file)]))
+    if admission.school:
+        setup.note_clerk(directory, admission.school, admission.home)
     config = load_config(directory)
     unfinished = setup.read_unfinished(directory)
     assert unfinished is not None
@@ -81,21 +104,63 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
             return
         output.remark(*_request_lines(code, ledger.rosters[-1]))
         ledger = _wait_for_votes(config, ledger, unlock)
+    lacks = list(_acceptance_lacks(ledger, admission))
+    if not made:
+        has_file = is_present(key_file)
+        lacks += lack_of_root_key(has_file=has_file, root_passphrase_file=options.root_passphrase_file)
+    if unfinished.school:
+        lacks += lack_of_passphrase(admission.passphrase_file, say("the clerk's new key"))
+    check_complete(lacks)
+    clerk = _planned_clerk(unfinished, ledger, admission) if unfinished.school else None
     _accept(config, ledger, admission, unlock)
+    if clerk is not None:
+        make_clerk(config, clerk, admission.passphrase_file, options.node_passphrase_file)
+    joining.finish(config)
+    _show_joined(config, ledger.rosters[-1], clerk)
 
 
-def join_as_recovery_holder(
-    invitation: Invitation, options: AgencyOptions, passphrase_file: Path | None
-) -> None:
+def _planned_clerk(
+    unfinished: setup.UnfinishedSetup, ledger: InvitedLedger, admission: JoinOptions
+) -> FirstClerk:
+    """Ask all questions about the operator's workspace, before the root key signs anything."""
+    home = admission.home if is_typed("home") else Path(unfinished.home)
+    clerk = plan_clerk(SchoolOptions(home=home, code=unfinished.school), ledger.rosters[-1].record_schema)
+    clerk_passphrase(home, admission.passphrase_file)
+    return clerk
+
+
+def _request_lacks(
+    ledger: InvitedLedger | None, options: AgencyOptions, admission: JoinOptions
+) -> Iterator[Lack]:
+    if ledger is None:
+        yield invitation_lack()
+    if options.agency is None and options.agency_title is None:
+        yield Lack(["--agency", "NAME"], say("the code of your agency, such as lyceum"))
+    own_url = options.url or free_loopback_url(options.directory)
+    urls = [own_url, *(joining.node_urls(ledger) if ledger else ())]
+    yield from network_lacks(own_url, urls, parse_networks(options.networks))
+    if admission.is_waiting:
+        yield from lack_of_yes(yes=admission.yes)
+
+
+def _acceptance_lacks(ledger: InvitedLedger, admission: JoinOptions) -> Iterator[Lack]:
+    if ledger.rosters[-1].recovery_key is not None and not admission.recovery_code:
+        text = say(
+            "the other agency and the recovery key together can remove your agency. Ask the key's holder, "
+            "not the other agency, for its check code"
+        )
+        yield Lack(["--recovery-code", "RECOVERY_CODE"], text)
+    yield from lack_of_yes(yes=admission.yes)
+
+
+def join_as_recovery_holder(invitation: str, options: AgencyOptions, passphrase_file: Path | None) -> None:
     """Create a recovery key if the file does not exist yet, and offer the key to the ledger."""
-    ledger = joining.fetch_ledger(invitation)
+    file = passphrase_file or options.root_passphrase_file
+    if not invitation:
+        check_complete([invitation_lack(), *lack_of_passphrase(file, say("the recovery key"), is_root=True)])
+    ledger = joining.fetch_ledger(parse_invitation(invitation))
     path = (options.keys_to or Path()) / f"{ledger.rosters[0].ledger}-{RECOVERY}.key"
-    take = partial(
-        take_passphrase,
-        passphrase_file or options.root_passphrase_file,
-        say("the recovery key in {path}", path),
-        is_root=True,
-    )
+    take = partial(take_passphrase, file, say("the recovery key in {path}", path), is_root=True)
     check_not_empty(path)
     if not is_present(path):
         check_new_key_file(path)
@@ -174,21 +239,21 @@ def _accept(
     output.remark_parts(*changes, *describe_members(newest))
     if newest.recovery_key is not None:
         question = say("Check code of the recovery key, as its holder reads it to you")
-        heard = admission.recovery_code or output.ask_line(question)
-        if not heard:
-            raise Usage(
-                "the other agency and the recovery key together can remove your agency. Ask the key's "
-                "holder, not the other agency, for its check code, and add --recovery-code CODE"
-            )
+        heard = admission.recovery_code or output.ask_choice(question, {}, is_required=True)
         joining.check_recovery_code(ledger, parse_code(heard))
     plan = joining.plan_log(config, ledger)
     output.remark_parts(records_table(plan.ledger_id, plan.first_records))
     check_wanted(say("Join the ledger with this roster?"), yes=admission.yes)
     joining.open_log(plan, unlock(), now())
+
+
+def _show_joined(config: Config, newest: Roster, clerk: FirstClerk | None) -> None:
     output.show(
-        _agency_value(config) | {"is_admitted": True, "version": newest.version},
+        _agency_value(config)
+        | {"is_admitted": True, "version": newest.version, "unit": clerk and clerk.scope.unit},
         say("{agency} has joined ledger {ledger}.", agency=config.agency, ledger=config.ledger),
-        say("Next: {command}", f"pledger node run{dir_words(config.directory)}"),
+        *clerk_lines(clerk),
+        say("Next: {command}", NodeCommands(config.directory).first_start()),
     )
 
 

@@ -11,13 +11,12 @@ from pathlib import Path
 from typing import Any, TypeAlias
 
 from cli.commands.start.status_section import (
-    NodeStatus,
+    NodeView,
     Section,
     agencies_of,
     agency_parts,
     joined_sections,
     node_section,
-    parse_status,
     with_network,
 )
 from cli.terminal import output
@@ -39,14 +38,14 @@ from pledger.base.files import is_present
 from pledger.base.keyfile import read_passphrase
 from pledger.client.http_client import HttpClient
 from pledger.i18n import say
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.status import fetch_status
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import KEY_FILE, WorkspaceFolder, open_workspace
 from pledger.workspace.store.outbox import count_stages
 from pledger.workspace.sync.own_rights import OWN_RIGHTS, is_ending, last_day_of, peek_own_rights
 from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 
-_Found: TypeAlias = tuple[str, Section, NodeStatus | None]
+_Found: TypeAlias = tuple[str, Section, NodeView | None]
 """The status of a workspace or an agency: heading, section, and the node's status if the node answers."""
 
 
@@ -90,17 +89,17 @@ def _show(found: dict[str, _Found]) -> None:
     is_healthy = not any(section.needs_attention for _, section, _ in found.values())
     value: dict[str, Any] = {"healthy": is_healthy, "workspace": None, "agency": None}
     parts = list[Part]()
-    nodes = dict[tuple[str, str], NodeStatus]()
+    nodes = dict[tuple[str, str], NodeView]()
     for name, (heading, section, node) in found.items():
         value[name] = section.value | {
             "agencies": node and agencies_of(node),
-            "seen_by": node and node.agency,
+            "seen_by": node and node.status.agency,
             "network_problem": node and node.network_problem,
         }
         lines = [f"  {line}" for line in section.lines]
         parts += [heading, *(line for line in lines if line not in parts), ""]
         if node is not None:
-            nodes[node.ledger_id, node.agency] = node
+            nodes[node.status.ledger_id, node.status.agency] = node
     parts += [part for node in nodes.values() for part in agency_parts(node)]
     output.show(value, *parts)
     if not is_healthy:
@@ -120,7 +119,7 @@ def _show_next_steps(home: Path, directory: Path) -> None:
     )
 
 
-def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, NodeStatus | None]:
+def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, NodeView | None]:
     try:
         workspace = open_workspace(home)
         outbox = _outbox_section(workspace)
@@ -136,27 +135,27 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
         lines=[say("Organisation {unit}, at agency {agency}.", unit=settings.unit, agency=settings.agency)],
     )
     try:
-        node_status = _fetch_own_status(workspace)
-        node = node_section(url, node_status)
-        if node_status.waiting:
+        view = _fetch_own_status(workspace)
+        node = node_section(url, view.status)
+        if view.status.waiting:
             node = joined_sections(node, Section(lines=[say(CALL_THE_OPERATOR)]))
     except LedgerError as error:
         problem = output.text_of(error)
-        node_status = None
+        view = None
         node = Section(
             value={"url": url, "is_recording": False, "node_problem": problem},
             lines=[say("The node cannot be reached: {problem}", problem)],
             needs_attention=True,
         )
-    rights = _rights_section(workspace, passphrase, is_reached=node_status is not None)
-    return joined_sections(whose, node, outbox, rights), node_status
+    rights = _rights_section(workspace, passphrase, is_reached=view is not None)
+    return joined_sections(whose, node, outbox, rights), view
 
 
-def _fetch_own_status(workspace: WorkspaceFolder) -> NodeStatus:
+def _fetch_own_status(workspace: WorkspaceFolder) -> NodeView:
     """Return the status of the workspace's node; raise `Unreachable` if another node answers there."""
     target = workspace.target()
     with HttpClient(target.url, LOOK_TIMEOUT_S, node=target.node) as client:
-        return with_network(parse_status(client.run(fetch_json("/v1/status"))), client)
+        return with_network(client.run(fetch_status()), client)
 
 
 def _outbox_section(workspace: WorkspaceFolder) -> Section:
@@ -172,8 +171,8 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
         (
             uncertified,
             say(
-                "Accepted entries whose certified receipt is not on this computer yet: {entries}. To fetch "
-                "the receipts, type: pledger outbox send",
+                "Accepted entries whose certified receipt is not on this computer yet: {entries}. The next "
+                "pledger outbox send fetches the receipts, even if it has nothing to send",
                 uncertified,
             ),
         ),

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from cli.terminal import output
 from cli.wording.answer import Part, Table
-from ledger.codec import typed
 from ledger.errors import LedgerError
 from ledger.origin import parse_origin
 from ledger.sentence import restore_sentence
 from pledger.client.http_client import HttpClient
 from pledger.i18n import say, translated
 from pledger.protocol.procedures import Member, fetch_members
+from pledger.protocol.status import LogStatus, NodeStatus, Status
 
 AGENCIES_SHOWN = 8
 """Most rows in the table of agencies, so that the status fits on one screen."""
@@ -40,72 +40,25 @@ def joined_sections(*sections: Section) -> Section:
     )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Fork:
-    is_proven: bool
+@dataclass(frozen=True, slots=True)
+class NodeView:
+    """A node's status, and what the node says about the other agencies."""
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Log:
-    origin: str
-    size: int
-    certified_size: int = 0
-    earlier_entries: int = 0
-    is_current: bool = False
-    pull_error: str | None = None
-    fork: _Fork | None = None
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Failing:
-    agency: str
-    text: str
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Quorum:
-    failing: tuple[_Failing, ...] = ()
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Lagging:
-    agencies: tuple[str, ...]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NodeStatus:
-    """The members of ``/v1/status`` that are shown. A standby sends only some of them."""
-
-    ledger_id: str
-    agency: str
-    waiting: str | None
-    lacks_records: bool = False
-    lagging: _Lagging | None = None
-    logs: tuple[_Log, ...] = ()
-    sentences: Any = None
-    quorum: _Quorum = _Quorum()
+    status: Status
     members: tuple[Member, ...] = ()
-    """Added by `with_network`; empty if there is a `network_problem`."""
+    """Empty if there is a `network_problem`."""
     network_problem: str | None = None
 
 
-def parse_status(value: Mapping[str, Any]) -> NodeStatus:
-    """Return a node's answer to ``/v1/status``; raise `Malformed` if it has another form."""
-    status = typed(NodeStatus, dict(value), "/v1/status")
-    for log in status.logs:
-        parse_origin(log.origin)
-    return status
-
-
-def with_network(status: NodeStatus, client: HttpClient) -> NodeStatus:
+def with_network(status: Status, client: HttpClient) -> NodeView:
     """Add who answers the node and who has cosigned, or why that is unknown. No other node is asked."""
     try:
-        return replace(status, members=client.run(fetch_members()))
+        return NodeView(status, client.run(fetch_members()))
     except LedgerError as error:
-        return replace(status, network_problem=output.text_of(error))
+        return NodeView(status, network_problem=output.text_of(error))
 
 
-def node_section(url: str, status: NodeStatus) -> Section:
+def node_section(url: str, status: Status) -> Section:
     """Return the section that says whether a reachable node is accepting entries, and if not, why."""
     if status.waiting is None:
         line = say("The node at {url} is accepting entries.", url)
@@ -113,27 +66,29 @@ def node_section(url: str, status: NodeStatus) -> Section:
         reason = translated(restore_sentence(status.waiting, status.sentences))
         line = say("The node at {url} is not accepting entries: {reason}", url=url, reason=reason)
     lines = [line]
-    if status.lacks_records:
+    if lacks_records := isinstance(status, NodeStatus) and status.lacks_records:
         lines.append(say("The node cannot show some records. Its operator should run pledger node doctor."))
     return Section(
         value={"url": url, "is_recording": status.waiting is None, "node_problem": status.waiting},
         lines=lines,
-        needs_attention=status.waiting is not None or status.lacks_records,
+        needs_attention=status.waiting is not None or lacks_records,
     )
 
 
-def agencies_of(status: NodeStatus) -> list[dict[str, Any]]:
+def agencies_of(view: NodeView) -> list[dict[str, Any]]:
     """Return each agency's log as a JSON value, the logs with a problem first."""
+    if not isinstance(status := view.status, NodeStatus):  # the others know of no fork and no cosignature
+        return []
     by_era = sorted(status.logs, key=lambda log: (log.is_current, parse_origin(log.origin).era))
     newest = {parse_origin(log.origin).agency: log for log in by_era}
-    members = {member.agency: member for member in status.members}
+    members = {member.agency: member for member in view.members}
     agencies = []
     for agency in dict.fromkeys([*members, *newest]):
         member = members.get(agency, Member(agency=agency))
-        log = newest.get(agency, _Log(origin="", size=0))
+        log = newest.get(agency)
         row = {
-            "entries": log.earlier_entries + log.size,
-            "certified": log.earlier_entries + log.certified_size,
+            "entries": log.earlier_entries + log.size if log else 0,
+            "certified": log.earlier_entries + log.certified_size if log else 0,
             "problem": _problem_of(agency, log, status),
             "has_left": agency not in members if members else None,
         }
@@ -145,32 +100,32 @@ def _is_well(row: Mapping[str, Any]) -> bool:
     return not row["problem"] and row["answers"] is not False
 
 
-def _problem_of(agency: str, log: _Log, status: NodeStatus) -> str:
-    if log.fork is not None and log.fork.is_proven:
+def _problem_of(agency: str, log: LogStatus | None, status: NodeStatus) -> str:
+    if log and log.fork and log.fork.is_proven:
         return say("this agency's log has forked")
     for failing in status.quorum.failing:
         if failing.agency == agency:
             return translated(restore_sentence(failing.text, status.sentences))
-    if log.pull_error is not None:
+    if log and log.pull_error is not None:
         return say("this agency's log is not being copied: {problem}", log.pull_error)
     if status.lagging is not None and agency in status.lagging.agencies:
         return say("this agency has not cosigned the newest entries of {agency}", status.agency)
-    return "" if log.origin else say("no copy yet")
+    return "" if log else say("no copy yet")
 
 
-def agency_parts(status: NodeStatus) -> list[Part]:
+def agency_parts(view: NodeView) -> list[Part]:
     """Return a table of the agencies as a node sees them."""
-    agencies = agencies_of(status)
+    agencies = agencies_of(view)
     if not agencies:
         return [say("The status of the agencies is unknown: this node is not reporting it at present.")]
     if len(agencies) == 1:
         return [say("No other agency cosigns this log yet. Entries: {entries}", agencies[0]["entries"])]
     columns = [say("Agency"), say("Answers"), say("Entries here"), say("Certified"), say("Cosigned by")]
     parts: list[Part] = [
-        say("The network, as the node of {agency} last saw it:", status.agency),
+        say("The network, as the node of {agency} last saw it:", view.status.agency),
         Table(
             columns=[*columns, say("Address"), ""],
-            rows=[_cells(row, status) for row in agencies[:AGENCIES_SHOWN]],
+            rows=[_cells(row, view) for row in agencies[:AGENCIES_SHOWN]],
         ),
     ]
     if more := agencies[AGENCIES_SHOWN:]:
@@ -178,16 +133,16 @@ def agency_parts(status: NodeStatus) -> list[Part]:
         parts.append(
             say("… and {more} more, {unwell} with a problem: see --json", more=len(more), unwell=unwell)
         )
-    if status.network_problem:
-        parts.append(say("Cannot show who answers and who has cosigned: {reason}", status.network_problem))
+    if view.network_problem:
+        parts.append(say("Cannot show who answers and who has cosigned: {reason}", view.network_problem))
     return parts
 
 
-def _cells(row: Mapping[str, Any], status: NodeStatus) -> list[object]:
+def _cells(row: Mapping[str, Any], view: NodeView) -> list[object]:
     answers = {True: say("yes"), False: say("no"), None: "?"}[row["answers"]]
     if row["has_left"]:
         answers = say("has left")
-    elif row["agency"] == status.agency:
+    elif row["agency"] == view.status.agency:
         answers = say("this node")
     names = row["cosigned_by"]
     if names is None:
@@ -195,7 +150,7 @@ def _cells(row: Mapping[str, Any], status: NodeStatus) -> list[object]:
     elif 0 < len(names) <= COSIGNERS_NAMED:
         cosigners = ", ".join(names)
     else:
-        cosigners = say("{done} of {total}", done=len(names), total=len(status.members))
+        cosigners = say("{done} of {total}", done=len(names), total=len(view.members))
     return [
         row["agency"],
         answers,

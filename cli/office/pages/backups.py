@@ -11,9 +11,9 @@ from contextlib import suppress
 from datetime import date
 
 from cli.office.pages.setup import only_without_key
-from cli.office.web.answers import Answer, ErrorMessage, GoTo, Message, Page, PageRequest, page
 from cli.office.web.errors import describe_error
 from cli.office.web.jobs import Work
+from cli.office.web.responses import Answer, ErrorMessage, GoTo, Message, Page, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from cli.terminal.output import text_of

@@ -20,9 +20,9 @@ from cli.office.pages.pupils import (
 )
 from cli.office.pages.records import other_pupils, signing_texts
 from cli.office.pages.signing import SigningTexts, propose, propose_corrections, propose_draft, refusal_text
-from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.errors import refuse
 from cli.office.web.render import day, word
+from cli.office.web.responses import Answer, GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
 from cli.wording.advice import problem_text

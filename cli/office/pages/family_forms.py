@@ -13,8 +13,8 @@ from cli.office.pages.signing import propose_wish
 from cli.office.pages.slips import PrintJob
 from cli.office.parts.fields import format_value
 from cli.office.parts.printouts import PrintedSheet, blank_form, wish_sheet
-from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, path_of
 from cli.office.web.render import day, title_in
+from cli.office.web.responses import Answer, GoTo, Message, Page, PageRequest, in_address, path_of
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from ledger.records.requests import PAPER

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from cli.office.parts.fields import line_about, line_of_fields
-from cli.office.web.answers import Answer, GoTo, PageRequest, page
+from cli.office.web.responses import Answer, GoTo, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from ledger.schema.record_types import check_fields

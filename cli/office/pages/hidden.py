@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from cli.office.web.answers import Answer, GoTo, PageRequest, page
+from cli.office.web.responses import Answer, GoTo, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from ledger.days import day_of

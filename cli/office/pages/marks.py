@@ -12,9 +12,9 @@ from cli.office.pages.signing import Row, SigningTexts, doubt_text, propose, ref
 from cli.office.pages.subjects import ask_about_subject
 from cli.office.parts.fields import fields_of, filled, line_about, offered_choices, typed_in
 from cli.office.parts.scans import remember_scan
-from cli.office.web.answers import Answer, GoTo, Page, PageRequest, in_address, page
 from cli.office.web.errors import refuse
 from cli.office.web.render import mark_text, term_name
+from cli.office.web.responses import Answer, GoTo, Page, PageRequest, in_address, page
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
 from ledger.records.record import Record

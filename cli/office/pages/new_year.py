@@ -13,9 +13,9 @@ from functools import partial
 from cli.office.pages.enrolment import last_notice, shown_notice
 from cli.office.pages.pupils import class_address, class_of
 from cli.office.pages.signing import SigningTexts, propose, refusal_text
-from cli.office.web.answers import Answer, ErrorMessage, GoTo, Message, Page, PageRequest, in_address, page
 from cli.office.web.errors import describe_error, refuse
 from cli.office.web.render import day, word
+from cli.office.web.responses import Answer, ErrorMessage, GoTo, Message, Page, PageRequest, in_address, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from cli.wording.advice import problem_text

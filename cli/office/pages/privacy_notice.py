@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 from contextlib import suppress
 
-from cli.office.web.answers import Answer, PageRequest, page
+from cli.office.web.responses import Answer, PageRequest, page
 from cli.office.web.routes import Routes
 from cli.office.web.state import Office
 from pledger.workspace.pupils.enrolment import ShownNotice

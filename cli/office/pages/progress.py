@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from cli.office.web.answers import Answer, BackToForm, GoTo, Page, PageRequest, page
 from cli.office.web.jobs import Worker
+from cli.office.web.responses import Answer, BackToForm, GoTo, Page, PageRequest, page
 from cli.office.web.routes import Routes
 from cli.office.web.state import Office
 

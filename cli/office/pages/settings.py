@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from cli.office.web.answers import ENDED, Answer, GoTo, PageRequest, page
+from cli.office.web.responses import ENDED, Answer, GoTo, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import LOCK_AFTER_MIN, Office
 from ledger.days import day_of

@@ -6,9 +6,9 @@ the registrar. The module also helps after a forgotten passphrase.
 
 from __future__ import annotations
 
-from cli.office.web.answers import ENDED, Answer, ErrorMessage, GoTo, Page, PageRequest, page
 from cli.office.web.errors import describe_error
 from cli.office.web.jobs import Work
+from cli.office.web.responses import ENDED, Answer, ErrorMessage, GoTo, Page, PageRequest, page
 from cli.office.web.routes import Job, Routes, Screen
 from cli.office.web.state import Office
 from ledger.errors import LedgerError, Malformed, VerificationError, WrongPassphrase

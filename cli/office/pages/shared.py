@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cli.office.parts.fields import line_of_fields
-from cli.office.web.answers import GoTo, Message, Page, PageRequest, page
 from cli.office.web.errors import describe_error
+from cli.office.web.responses import GoTo, Message, Page, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from ledger.errors import LedgerError

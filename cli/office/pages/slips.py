@@ -5,7 +5,6 @@ The secrets of slips are only in memory, and only until the user confirms that t
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
@@ -13,12 +12,13 @@ from typing import Any
 
 from cli.office.pages.pupils import class_in, of_class, pupil_in, pupil_page, rows_about
 from cli.office.parts.printouts import PrintedSheet, slip_sheet, wish_sheet
-from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page, path_of
 from cli.office.web.render import day
+from cli.office.web.responses import Answer, GoTo, Message, Page, PageRequest, in_address, page, path_of
 from cli.office.web.routes import Job, Routes, kept_as
 from cli.office.web.state import Office
 from ledger.days import day_of
 from ledger.records.rights import kinds_of_role
+from pledger.base.system import as_typed
 from pledger.i18n import family_languages, say
 from pledger.workspace.families.forms import (
     ENDED,
@@ -192,11 +192,11 @@ def _details_command(office: Office) -> str:
         "--town": office.school.town or "TOWN",
         "--telephone": office.school.telephone or "TELEPHONE",
     }
-    return shlex.join(["pledger", "staff", "grant", right.key.hex(), *chain(*options.items())])
+    return as_typed(["pledger", "staff", "grant", right.key.hex(), *chain(*options.items())])
 
 
 @routes.post("print/{printing}", kept_as("printing", PrintJob))
-def mark_printed(office: Office, request: PageRequest, printing: PrintJob) -> Job:
+def note_printed(office: Office, request: PageRequest, printing: PrintJob) -> Job:
     """Note that the slips are printed, and drop their secrets from memory."""
     session = yield say("Marking the slips as printed")
     confirm_printed(session, printing.slips)

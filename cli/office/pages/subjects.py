@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cli.office.web.answers import Answer, GoTo, Page, PageRequest, page
+from cli.office.web.responses import Answer, GoTo, Page, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from pledger.drafts.cells import clean

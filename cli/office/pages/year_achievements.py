@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cli.office.pages.pupils import NOTHING
-from cli.office.web.answers import Answer, PageRequest, page
+from cli.office.web.responses import Answer, PageRequest, page
 from cli.office.web.routes import Routes
 from cli.office.web.state import Office
 from ledger.schema.record_types import starts_in

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from cli.office.parts.fields import line_about
-from cli.office.web.answers import in_address
 from cli.office.web.render import day, mark_text, word
+from cli.office.web.responses import in_address
 from ledger.records.record import Record
 from pledger.i18n import quoted, say
 from pledger.protocol.signed_request import WHOLE_RECORD

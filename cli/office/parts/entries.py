@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from cli.office.web.answers import in_address
 from cli.office.web.render import term_name
+from cli.office.web.responses import in_address
 from cli.wording.advice import advice_for_code
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
@@ -53,6 +53,8 @@ class SignedList:
     pupils' pages."""
     is_over: bool
     """Whether every record was corrected or withdrawn since."""
+    is_suspect: bool
+    """Whether the list was signed with a key that has been reported stolen."""
     is_correction: bool
     """Whether every record corrects an earlier record."""
     typed: IndexedEntry | None
@@ -75,6 +77,11 @@ def lists_with(view: WorkspaceView, entry_ids: Collection[bytes]) -> list[Signed
     names = {entry_id.hex() for entry_id in entry_ids}
     lists = _lists_of(view, view.index.summaries(entry_ids)) if names else []
     return [with_full_title(view, found) for found in lists if not names.isdisjoint(found.entries)]
+
+
+def suspect_lists(view: WorkspaceView) -> list[SignedList]:
+    """Return the lists that were signed with a stolen key, and have records that nobody has checked yet."""
+    return [found for found in lists_with(view, view.history.suspect) if found.opens and not found.is_over]
 
 
 def with_full_title(view: WorkspaceView, signed_list: SignedList) -> SignedList:
@@ -123,6 +130,7 @@ def _lists_of(view: WorkspaceView, entries: Iterable[IndexedEntry]) -> list[Sign
             entries=tuple(entry.entry_id.hex() for entry in parts),
             opens=any(set(entry.summary.kinds) - {KEY_KIND} and view.shown_in(entry) for entry in parts),
             is_over=not any(map(view.has_live_records, parts)),
+            is_suspect=any(entry.entry_id in view.history.suspect for entry in parts),
             is_correction=all(entry.summary.corrections == len(entry.summary.records) for entry in parts),
             typed=parts[0] if len(parts) == 1 and _is_typed(parts[0].summary) else None,
         )

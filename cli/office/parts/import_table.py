@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 
 from cli.wording.advice import problem_text
 from cli.wording.import_report import column_text, titles_of
+from pledger.column_mapping.layout import Column, Layout
+from pledger.column_mapping.lines import HEADER, TITLE
+from pledger.column_mapping.questions import NAME_FIELDS, NUMBERS, PLACE, UNREAD, VALUE, Answers, Question
+from pledger.column_mapping.reading import TableReading
+from pledger.column_mapping.scopes import format_scope
 from pledger.drafts.rows import Draft
 from pledger.i18n import say, translated
-from pledger.imports.layout import Column, Layout
-from pledger.imports.lines import HEADER, TITLE
-from pledger.imports.questions import NAME_FIELDS, NUMBERS, PLACE, VALUE, Answers
-from pledger.imports.reading import TableReading
-from pledger.imports.scopes import format_scope
 from pledger.spoken import value_text
 from pledger.workspace.importing.preview import Preview
 from pledger.workspace.pupils.enrolment import ListedChild
@@ -186,7 +186,8 @@ def _sheet_row(
     if sort == "title":
         shown = [SheetCell(text=" · ".join(grid.texts(row)), sort="says", span=len(layout.columns))]
     else:
-        shown = [_sheet_cell(table, row, column, cells) for column in layout.columns]
+        asked = _asked_places(layout, preview.reading.questions) if row in table.asked else []
+        shown = [_sheet_cell(table, row, column, cells, asked) for column in layout.columns]
     remark = translated(why) if sort == "out" else ""
     pupil = preview.school.pupils.by_id.get(table.pupils.get(row, ""))
     if (
@@ -207,7 +208,18 @@ def _sheet_row(
     )
 
 
-def _sheet_cell(table: TableReading, row: int, column: Column, cells: CellVerdicts) -> SheetCell:
+def _asked_places(layout: Layout, questions: Sequence[Question]) -> list[int]:
+    """Return the columns that the open questions are about, or else the columns with the values."""
+    own = [one for one in questions if one.scope.table in (layout.like, layout.grid.key)]
+    names = {one.scope.place for one in own}
+    names |= {title.split()[0] for one in own if one.field in ("marks", *UNREAD) for title in one.choices}
+    named = [column for column in layout.columns if layout.grid.column_name(column.place) in names]
+    return [column.place for column in named or layout.mapping.having(VALUE, "result", PLACE)]
+
+
+def _sheet_cell(
+    table: TableReading, row: int, column: Column, cells: CellVerdicts, asked: Sequence[int]
+) -> SheetCell:
     grid = table.layout.grid
     text = grid.sheet.rows[row].get(column.place, "")
     where = (grid.file, grid.place_of(row, column.place)[1])
@@ -221,6 +233,8 @@ def _sheet_cell(table: TableReading, row: int, column: Column, cells: CellVerdic
         meaning = f"→ {value_text(VALUE, draft.fields[VALUE], {})}"
     if sort != "who" and (draft or where in cells.known):
         sort = "take" if draft else "known"
+    elif text and column.place in asked:
+        sort = "ask"
     elif sort == "take" and row not in table.layout.header:
-        sort = "ask" if text and row in table.asked else "not"
+        sort = "says" if row in table.asked else "not"
     return SheetCell(text=text, sort=sort, meaning=meaning)

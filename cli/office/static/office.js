@@ -42,12 +42,19 @@ cells.forEach((cell, place) => cell.addEventListener("keydown", (event) => {
   next.focus();
   next.select();
 }));
-// The form of an import shows the fields and meanings of the chosen kind.
-document.querySelectorAll("#form #kind").forEach((kind) => kind.addEventListener("change", () => {
-  for (const part of document.querySelectorAll("[data-kinds]")) {
-    part.hidden = !part.dataset.kinds.split(" ").includes(kind.value);
-  }
-}));
+// The fields and the suggestions of an import depend on the kind, so the file is read again.
+// Each arrow key changes the choice, so a choice by keyboard counts when the list loses the focus.
+for (const kind of document.querySelectorAll("#form #kind")) {
+  let isByKeys = false;
+  const read = () => kind.selectedOptions[0].defaultSelected || !kind.value || kind.form.querySelector("[name=do][value=kind]").click();
+  kind.addEventListener("keydown", () => { isByKeys = true; });
+  kind.addEventListener("pointerdown", () => { isByKeys = false; });
+  kind.addEventListener("change", () => isByKeys || read());
+  kind.addEventListener("blur", () => {
+    if (isByKeys) read();
+    isByKeys = false;
+  });
+}
 // The first page asks for the school only if the pasted invitation is of the short form, which names none.
 for (const part of document.querySelectorAll("[data-school]")) {
   const {invitation, unit} = part.closest("form").elements;

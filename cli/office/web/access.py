@@ -31,7 +31,7 @@ from dataclasses import dataclass
 from hmac import compare_digest
 from pathlib import Path
 
-from cli.office.web.answers import Answer
+from cli.office.web.responses import Answer
 from pledger.base import system
 from pledger.base.files import disk_errors, is_present, open_to_append, read_file, remove_files, replace_file
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from cli.office.web.answers import BackToForm, ErrorMessage
+from cli.office.web.responses import BackToForm, ErrorMessage
 from cli.terminal.output import text_of
 from cli.wording.advice import CALL_THE_OPERATOR, advice_for_code, advice_for_error, worded
 from ledger.errors import LedgerError

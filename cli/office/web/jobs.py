@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 
-from cli.office.web.answers import Answer, GoTo
 from cli.office.web.errors import page_about
+from cli.office.web.responses import Answer, GoTo
 from cli.wording.news import news_text
 from ledger.log.layout import Progress
 from pledger.news import News

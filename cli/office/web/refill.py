@@ -10,7 +10,7 @@ import json
 import re
 from typing import TYPE_CHECKING
 
-from cli.office.web.answers import FIELD, FilledForm, PageRequest
+from cli.office.web.responses import FIELD, FilledForm, PageRequest
 
 if TYPE_CHECKING:
     from lxml.html import HtmlElement
@@ -59,9 +59,9 @@ def _fill(field: HtmlElement, typed: PageRequest) -> None:
     values = typed.texts(field.get("name", ""))
     if field.tag == "select":
         for option in field.iter("option"):
-            _mark(option, "selected", is_set=option.get("value", option.text) in values)
+            _set_attribute(option, "selected", is_set=option.get("value", option.text) in values)
     elif field.get("type") in ("checkbox", "radio"):
-        _mark(field, "checked", is_set=field.get("value") in values)
+        _set_attribute(field, "checked", is_set=field.get("value") in values)
     elif values and field.get("type") not in _KEPT:
         text = _NOT_XML.sub("\N{REPLACEMENT CHARACTER}", values[0])
         if field.tag == "textarea":
@@ -70,7 +70,7 @@ def _fill(field: HtmlElement, typed: PageRequest) -> None:
             field.set("value", text)
 
 
-def _mark(element: HtmlElement, attribute: str, *, is_set: bool) -> None:
+def _set_attribute(element: HtmlElement, attribute: str, *, is_set: bool) -> None:
     if is_set:
         element.set(attribute, None)
     elif attribute in element.attrib:

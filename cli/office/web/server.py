@@ -23,7 +23,10 @@ from urllib.parse import parse_qsl, quote
 from aiohttp import BodyPartReader, web
 
 from cli.office.web.access import COOKIE, HOST, AccessGuard, ShownForm
-from cli.office.web.answers import (
+from cli.office.web.errors import page_about
+from cli.office.web.refill import filled_form, refill
+from cli.office.web.render import draw
+from cli.office.web.responses import (
     ENDED,
     FILLED,
     LOCKED,
@@ -39,15 +42,12 @@ from cli.office.web.answers import (
     Upload,
     page,
 )
-from cli.office.web.errors import page_about
-from cli.office.web.refill import filled_form, refill
-from cli.office.web.render import draw
 from cli.office.web.routes import Route
 from cli.office.web.sender import OutboxSender
 from cli.office.web.state import Office
 from pledger.base import system
 from pledger.i18n import LANGUAGES, Language, use
-from pledger.look.style import source_hash, style_sheet
+from pledger.theme.style import source_hash, style_sheet
 
 SWEEP_S = 5.0
 """Seconds between two checks whether the office has to be locked, and whether entries have to be sent."""

@@ -69,5 +69,9 @@ _KINDERGARTEN = {
 WORDING: Mapping[Sort, Mapping[str, Sentence]] = {
     "school": {},
     "kindergarten": _KINDERGARTEN,
-    "issuer": {"School": Sentence("Organisation")},
+    "issuer": {
+        "School": Sentence("Organisation"),
+        "Find a pupil": Sentence("Find a person"),
+        "Add a pupil": Sentence("Add a person"),
+    },
 }

@@ -24,7 +24,7 @@ from typing import IO, BinaryIO, cast
 
 from ledger import crypto
 from ledger.crypto import KEY_BYTES, NONCE_BYTES, STREAM_HEADER_BYTES, STREAM_OVERHEAD_BYTES
-from ledger.errors import Malformed, StoreError
+from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.sentence import Sentence
 from node.records.store.wrapping_keys import WrappingKeys
 from pledger.base import system
@@ -109,6 +109,16 @@ def open_backup(file: Path, wrapping: WrappingKeys) -> Iterator[Iterator[BackupM
             yield members()
 
 
+def is_key_of(file: Path, wrapping: WrappingKeys) -> bool:
+    """Return whether a backup was made with one of these keys. Reads only the beginning of the file."""
+    with disk_errors(file), file.open("rb") as stream:
+        try:
+            _DecryptingReader(stream, file, wrapping)
+        except (Malformed, StoreError, VerificationError):
+            return False
+    return True
+
+
 def sizes_in(file: Path, wrapping: WrappingKeys) -> dict[str, int]:
     """Decrypt a whole backup, and return the sizes of its files by name; raise as `open_backup` does."""
     with open_backup(file, wrapping) as members:
@@ -182,7 +192,9 @@ class _DecryptingReader:
         key = wrapping.key(number)
         if number > wrapping.newest:
             raise StoreError(
-                "{path} is older than this backup: use the newest copy of the keys", wrapping.path
+                "{path} is older than this backup: use the newest copy of the keys. If the backup is from "
+                "before the node got new keys, its keys may have expired: use a newer backup",
+                wrapping.path,
             )
         if key is None:
             raise StoreError(
@@ -190,7 +202,12 @@ class _DecryptingReader:
                 "at a family's request: use a newer backup",
                 name,
             )
-        own = crypto.unlock(key, stream.read(_LOCKED_KEY_BYTES))
+        try:
+            own = crypto.unlock(key, stream.read(_LOCKED_KEY_BYTES))
+        except VerificationError:
+            raise VerificationError(
+                "it is damaged, or was made with other keys, such as earlier keys that have expired"
+            ) from None
         self._stream = stream
         self._is_over = False
         self._unlock = crypto.StreamUnlock(own, stream.read(STREAM_HEADER_BYTES))

@@ -122,12 +122,12 @@ def copy_rows(old: Database, new: Database, step: Progress) -> int:
         columns = old_tables[table]
         is_filled = new.row(f"SELECT 1 FROM {table} LIMIT 1") is not None
         names = ", ".join(columns)
-        marks = ", ".join("?" * len(columns))
+        placeholders = ", ".join("?" * len(columns))
         [(total,)] = old.rows(f"SELECT count(*) FROM {table}")
         done = written = read_back = 0
         for page in old.pages(f"SELECT {names} FROM {table}"):
             if not is_filled:
-                new.write_many(f"INSERT INTO {table} ({names}) VALUES ({marks})", page)
+                new.write_many(f"INSERT INTO {table} ({names}) VALUES ({placeholders})", page)
             written += _checksum(page)
             step(table, done := done + len(page), total)
         for page in new.pages(f"SELECT {names} FROM {table}"):

@@ -19,8 +19,8 @@ from ledger.origin import check_name
 from ledger.schema.vocabulary import plain_digits
 from node.admin.folder.keys import make_keys
 from node.api.listen_address import bind
-from node.directory.config import FILE_NAME, format_config, parse_config, with_local_proxy, with_networks
-from node.service.folder import ROOT_KEY_FILE
+from node.directory.config import FILE_NAME, format_config, parse_config, with_networks
+from node.service.file_inventory import ROOT_KEY_FILE
 from pledger.base import keyfile
 from pledger.base.files import (
     is_file,
@@ -91,8 +91,6 @@ def plan_agency(
     config = format_config(
         ledger=ledger, agency=agency, url=url, listen=listen or listen_address(url), peers={}
     )
-    if listen is None and url.startswith("https:"):
-        config = with_local_proxy(config)
     if networks:
         config = with_networks(config, networks)
     parse_config(config.encode(), directory, "these options")

@@ -17,7 +17,7 @@ from ledger.days import day_number
 from ledger.entry import Entry, sign_public
 from ledger.errors import Malformed
 from ledger.governance.authorization import PlacedCard
-from ledger.governance.events import KEYS_MAX, URLS_MAX, Card, format_governance, parse_governance
+from ledger.governance.public_records import KEYS_MAX, URLS_MAX, Card, format_governance, parse_governance
 from ledger.origin import Place, check_name
 from node.admin.folder.keys import REGISTRAR, RootKey, Rotation, apply_rotation, plan_rotation
 from node.admin.reach.local_address import own_client
@@ -25,14 +25,14 @@ from node.directory.config import FILE_BYTES_MAX, FILE_NAME, Config, is_url, par
 from node.directory.own_cards import note_own_cards
 from node.directory.rosters import load_rosters
 from node.service.agency_files import card_in_force
-from node.service.folder import REGISTRAR_KEY_FILE
+from node.service.file_inventory import REGISTRAR_KEY_FILE
 from pledger.base.files import read_file, replace_file
 from pledger.base.keyfile import SEALING, read_public_keys
 from pledger.errors import Usage
 from pledger.protocol.entries import ENTRY_FILE_BYTES_MAX, parse_entry_file
 from pledger.protocol.procedures import submit
 from pledger.protocol.submission import Submission, format_submission
-from pledger.workspace.sync.places import prove_place, read_cards
+from pledger.workspace.sync.receipt_checks import prove_place, read_cards
 
 DRAFT = 1
 """Version of the draft's format."""
@@ -122,7 +122,7 @@ class PostedEntry:
     """An entry that the node has appended to the agency's log."""
 
     entry: Entry
-    index: int
+    place: Place
     new_url: str | None
     """The agency's address, if the entry has changed it."""
 
@@ -161,7 +161,7 @@ def post_entry(
     new_url = after.urls[0] if after.urls and after.urls != before.urls else None
     if new_url:
         replace_file(config.directory / FILE_NAME, moved_config(config, new_url, listen))
-    return PostedEntry(entry=entry, index=place.index, new_url=new_url)
+    return PostedEntry(entry=entry, place=Place(place.origin.era, place.index), new_url=new_url)
 
 
 def moved_config(config: Config, url: str, listen: str | None) -> bytes:

@@ -7,7 +7,7 @@ from typing import Literal
 
 from ledger import codec
 from ledger.errors import Malformed
-from ledger.governance.events import Reconcile, parse_governance
+from ledger.governance.public_records import Reconcile, parse_governance
 from ledger.governance.roster import ROSTER_BYTES_MAX
 from node.directory.opening_file import REPAIR_BYTES_MAX, read_repair
 from pledger.base.files import read_file

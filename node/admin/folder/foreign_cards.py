@@ -9,6 +9,7 @@ from pathlib import Path
 
 from ledger.errors import LedgerError
 from ledger.governance.authorization import PlacedCard
+from ledger.origin import format_place
 from ledger.sentence import Sentence
 from node.directory.config import Config, load_config
 from node.directory.opening_file import load_era_opening
@@ -37,7 +38,7 @@ class ForeignCards:
             "the first unknown card is number {number}, at {place} in the log. The newest lists the "
             "addresses {urls} and the registrars {registrars}",
             number=first.card.number,
-            place=f"{first.place.era}:{first.place.index}",
+            place=format_place(self.config.agency, first.place),
             urls=", ".join(newest.urls) or "-",
             registrars=", ".join(key.hex() for key in newest.registrar_keys),
         )
@@ -82,7 +83,7 @@ def look_for_foreign_cards(directory: Path, on_failure: Callable[[str], object])
 
 def _stored_cards(files: AgencyFiles) -> list[PlacedCard]:
     """Return the agency's cards on all branches that are not void, oldest first."""
-    branches = files.history.logs.standing(files.config.agency).live
+    branches = files.history.logs.fork_choice(files.config.agency).live
     states = (branch.state_at(branch.head.size) for branch in branches)
     cards = {placed.hash: placed for state in states for placed in state.authority.cards}
     return sorted(cards.values(), key=lambda placed: placed.place)

@@ -12,14 +12,14 @@ from pathlib import Path
 from unicodedata import normalize
 
 from ledger.crypto import SEED_BYTES, SigningKey
-from ledger.governance.events import Card
+from ledger.governance.public_records import Card
 from ledger.sentence import Sentence
 from node.directory.banned_keys import is_banned
 from node.directory.config import Config
 from node.directory.rosters import has_left, load_rosters
 from node.own_log.keyring import needed_keys
 from node.service.agency_files import published_keys
-from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
+from node.service.file_inventory import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from pledger.base import keyfile
 from pledger.base.files import is_file, make_folder, staged
 from pledger.base.keyfile import (

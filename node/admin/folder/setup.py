@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from unicodedata import normalize
 
@@ -23,7 +23,7 @@ from node.directory.config import FILE_BYTES_MAX, FILE_NAME
 from node.directory.opening_file import OPENING_FILE
 from node.directory.rosters import ROSTER_DIRECTORY, has_version
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase, stored_passphrase_path
-from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SHEET_FILE
+from node.service.file_inventory import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SHEET_FILE
 from pledger.base import keyfile, system
 from pledger.base.files import (
     create_file,
@@ -56,7 +56,7 @@ _MADE_FILES = (
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Unfinished:
+class UnfinishedSetup:
     """The content of `SETUP_FILE`. It has no secrets."""
 
     root_key_file: str
@@ -64,6 +64,10 @@ class Unfinished:
     """The files of root key and recovery key, each with its public key."""
     invitation: str
     """The invitation by which the agency joins; empty if the agency founds a ledger, or has none yet."""
+    school: str = ""
+    """The organisation whose clerk the operator becomes, once the agency is admitted; empty for none."""
+    home: str = ""
+    """The folder of that clerk's workspace."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,12 +86,20 @@ class NewKeys:
     recovery_key: bytes | None
 
 
-def read_unfinished(directory: Path) -> Unfinished | None:
+def read_unfinished(directory: Path) -> UnfinishedSetup | None:
     """Return what an unfinished setup has noted in a directory; None if there is none."""
     path = directory / SETUP_FILE
     if not is_file(path):
         return None
-    return codec.load_json(Unfinished, read_file(path, bytes_max=SETUP_BYTES_MAX), path)
+    return codec.load_json(UnfinishedSetup, read_file(path, bytes_max=SETUP_BYTES_MAX), path)
+
+
+def note_clerk(directory: Path, school: str, home: Path) -> None:
+    """Note in an unfinished setup that it has to make a clerk. Days may pass until the agencies vote."""
+    unfinished = read_unfinished(directory)
+    assert unfinished is not None
+    noted = replace(unfinished, school=school, home=str(home.resolve()))
+    replace_file(directory / SETUP_FILE, codec.dump_json(noted))
 
 
 def is_begun(directory: Path) -> bool:
@@ -128,7 +140,7 @@ def make_new_keys(
         raise same_passphrase_error()
     remove_files(*_leftovers(directory))
     make_folder(directory, mode=0o700)
-    unfinished = Unfinished(
+    unfinished = UnfinishedSetup(
         root_key_file=str(plan.root_key_file.resolve()),
         offline_keys={str(path.resolve()): SigningKey(seed).public_key for path, seed in seeds.items()},
         invitation=invitation,

@@ -22,12 +22,12 @@ from node.admin.reach.temporary_node import temporary_node
 from node.admin.staff.grants import grant_key, open_agency
 from node.directory.config import Config, parse_config
 from node.directory.rosters import load_rosters
+from pledger.audit.sources import DirectorySource
 from pledger.base.files import is_present
 from pledger.client.http_client import HttpClient
-from pledger.dossier.sources import DirectorySource
 from pledger.errors import Usage
 from pledger.protocol.messages import Unreachable
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.node_name import fetch_identity
 from pledger.workspace.store.folder import (
     KEY_FILE,
     Settings,
@@ -118,13 +118,13 @@ def open_first_workspace(
         url = config.url
         if not _is_running(config):
             _, url = stack.enter_context(temporary_node(config, node_passphrase))
-        grant_key(open_agency(config.directory, url), registrar, key, clerk.scope, now, **days).index()
+        grant_key(open_agency(config.directory, url), registrar, key, clerk.scope, now, **days).receipt()
 
 
 def _is_running(config: Config) -> bool:
     """Return whether a node of this ledger answers at the agency's address."""
     if is_present(config.data):
         with contextlib.suppress(Unreachable), HttpClient(config.url, LOOK_TIMEOUT_S) as client:
-            ledger_id = client.run(fetch_json("/v1/status")).get("ledger_id")
+            ledger_id = client.run(fetch_identity()).ledger_id
             return ledger_id == load_rosters(config)[0][0].hash.hex()
     return False

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from ledger.crypto import SigningKey
 from ledger.days import day_number
 from ledger.errors import Conflict, VerificationError
-from ledger.forks.standing import limits_of
+from ledger.forks.fork_choice import limits_of
 from ledger.governance.roster import Roster, members_of
 from ledger.log.layout import RosterPath, read_file
 from ledger.schema.vocabulary import shape_of
@@ -26,10 +26,10 @@ from node.admin.membership.roster_votes import InstallPlan, apply_install
 from node.directory.config import Config
 from node.directory.opening_file import OPENING_FILE
 from node.directory.rosters import check_for_agency
+from pledger.audit.sources import HttpSource
 from pledger.base.files import is_present, remove_files
 from pledger.client.http_client import HttpClient
 from pledger.client.networks import is_on_loopback
-from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.protocol.invitation import Invitation, RosterFiles, invitation_to
 from pledger.protocol.join_request import (
@@ -41,7 +41,7 @@ from pledger.protocol.join_request import (
 )
 from pledger.workspace.store.folder import REQUEST_FILE
 from pledger.workspace.sync.joining import current_request
-from pledger.workspace.sync.places import read_cards
+from pledger.workspace.sync.receipt_checks import read_cards
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -197,5 +197,9 @@ def plan_log(config: Config, ledger: InvitedLedger) -> InstallPlan:
 def open_log(plan: InstallPlan, root: RootKey, now: datetime.datetime) -> None:
     """Store the rosters of an admitted agency, and sign the opening of its log."""
     apply_install(plan, root, {}, now)
-    remove_files(plan.config.directory / REQUEST_FILE)
-    setup.finish(plan.config.directory)
+
+
+def finish(config: Config) -> None:
+    """Mark an agency's application as complete. Until then, every step can be repeated."""
+    remove_files(config.directory / REQUEST_FILE)
+    setup.finish(config.directory)

@@ -14,16 +14,16 @@ from dataclasses import replace
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.errors import Conflict, Malformed, Refused
 from ledger.forks.branches import START
-from ledger.forks.new_root import Confirmed, registrars_of
+from ledger.forks.new_root import ConfirmedKeys, registrars_of
 from ledger.forks.reasons import ROOT_CHANGED
 from ledger.forks.repair import OpeningPlan, choose_closes
 from ledger.governance.authorization import PlacedCard
-from ledger.governance.events import CARDS_MAX
+from ledger.governance.public_records import CARDS_MAX
 from ledger.governance.roster import LogEnd, Roster
 from ledger.origin import Head, Origin
 from node.directory.config import Config
 from node.directory.rosters import load_rosters
-from node.reconcile import repair
+from node.reconcile import new_era
 from node.service.agency_files import AgencyFiles
 from node.store.connect import is_begun
 from node.witness.cosignature_history import CosignatureHistory
@@ -103,12 +103,12 @@ class _Trial:
         draft = replace(self._history.rosters()[-1], final_heads=ends)  # or it would allow only its own end
         rosters = {**start.authority.rosters, draft.hash: draft}
         start = replace(start, authority=replace(start.authority, rosters=rosters))
-        changes = repair.EraChanges(
+        changes = new_era.EraChanges(
             log_key=SigningKey(os.urandom(SEED_BYTES)).public_key,
             reason_code=ROOT_CHANGED,
-            confirmed=Confirmed(urls=(), named_registrars=registrars_of(start.authority)),
+            confirmed=ConfirmedKeys(urls=(), named_registrars=registrars_of(start.authority)),
         )
-        return repair.plan_from(self._history, start, closes, self._hour, changes)
+        return new_era.plan_from(self._history, start, closes, self._hour, changes)
 
 
 def _check_spare_cards(cards: Sequence[PlacedCard]) -> None:

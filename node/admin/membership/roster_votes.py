@@ -16,7 +16,7 @@ from ledger.crypto import SigningKey
 from ledger.days import day_number
 from ledger.entry import Entry, sign_public
 from ledger.errors import Conflict, VerificationError
-from ledger.governance.events import Adopt, Card, Governance, format_governance
+from ledger.governance.public_records import Adopt, Card, Governance, format_governance
 from ledger.governance.roster import (
     ROSTER_BYTES_MAX,
     Roster,
@@ -39,10 +39,10 @@ from node.admin.membership.signed_drafts import list_beside, note_draft
 from node.directory.config import FILE_NAME, Config, add_peers
 from node.directory.opening_file import OPENING_FILE, save_opening
 from node.directory.rosters import ROSTER_DIRECTORY, load_rosters, save_roster
-from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SIGNED_DRAFTS_FILE
+from node.service.file_inventory import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SIGNED_DRAFTS_FILE
+from pledger.audit.addresses import open_source
 from pledger.base.files import is_present, make_folder, read_file, replace_file
 from pledger.base.keyfile import RECOVERY, read_public_keys
-from pledger.dossier.addresses import open_source
 from pledger.errors import TooFewSignatures, Usage
 
 

@@ -8,8 +8,7 @@ from ledger.errors import LedgerError
 from node.directory.config import Config
 from node.directory.rosters import load_rosters
 from pledger.client.http_client import HttpClient
-from pledger.protocol.node_name import NodeName
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.node_name import STANDBY, NodeName, fetch_identity
 
 ANSWER_S = 5.0
 """Seconds to wait for the node's status. A healthy node answers in milliseconds. A node that needs longer is
@@ -24,8 +23,8 @@ def command_url(config: Config) -> str:
     """
     if config.local_url != config.url:
         with suppress(LedgerError), HttpClient(config.local_url, ANSWER_S) as client:
-            status = client.run(fetch_json("/v1/status"))
-            if status.get("agency") == config.agency and status.get("cause") != "standby":
+            found = client.run(fetch_identity())
+            if found.agency == config.agency and found.cause != STANDBY:
                 return config.local_url
     return config.url
 

@@ -1,42 +1,20 @@
-"""Finds the addresses of the other agencies' nodes for commands, even while this agency's node is down."""
+"""Connects commands to the other agencies' nodes, whose addresses are not trusted."""
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from ledger.errors import LedgerError
 from ledger.sentence import Sentence
 from node.directory.config import Config
 from node.directory.networks import closed_network
-from node.directory.rosters import load_rosters
-from node.service.agency_files import AgencyFiles
+from pledger.base.system import as_typed
 from pledger.client.http_client import HttpClient
 from pledger.client.networks import is_allowed
 from pledger.protocol.node_name import NodeName
-
-
-def peer_addresses(config: Config) -> dict[str, list[str]]:
-    """Return the addresses of the other agencies: from the settings, their stored cards, and the roster.
-
-    The addresses are untrusted, so connect only through `peer_client`.
-    """
-    roster = load_rosters(config)[0][-1]
-    signed = {agency: [url] for agency, url in roster.urls.items()}
-    with suppress(LedgerError), AgencyFiles(config) as files:  # the database may be lost or damaged
-        stored = files.history.logs
-        for agency in roster.agencies:
-            state = stored.standing(agency).state
-            if state is not None and (placed := state.authority.card) is not None:
-                signed[agency] = [*placed.card.urls, *signed.get(agency, ())]
-    addresses = {agency: list(urls) for agency, urls in config.peers.items()}
-    for agency, urls in signed.items():
-        addresses[agency] = list(dict.fromkeys([*addresses.get(agency, ()), *urls]))
-    return {agency: urls for agency, urls in addresses.items() if agency != config.agency}
 
 
 def silence_advice(directory: Path) -> Sentence:
@@ -45,7 +23,7 @@ def silence_advice(directory: Path) -> Sentence:
         "check that their nodes run and can be reached. If their addresses have changed, add a line "
         'AGENCY = ["URL"] for each under [peers] in node.toml, and restart the node. If an agency is gone '
         "for good, vote it out: pledger roster draft --next --leave AGENCY -o roster.json --dir {dir}",
-        shlex.quote(str(directory)),
+        as_typed([directory]),
     )
 
 

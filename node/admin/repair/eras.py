@@ -22,10 +22,10 @@ from typing import Any
 from ledger.crypto import SEED_BYTES
 from ledger.days import SECONDS_IN_HOUR
 from ledger.errors import MissingData
-from ledger.forks.new_root import Confirmed, Inheritance, is_root_new, registrars_of
+from ledger.forks.new_root import ConfirmedKeys, Inheritance, is_root_new, registrars_of
 from ledger.forks.reasons import KEY_STOLEN
 from ledger.governance.authorization import Authority, PlacedCard
-from ledger.governance.events import KEYS_MAX, Card, Reconcile, Revoke, card_in, parse_governance
+from ledger.governance.public_records import KEYS_MAX, Card, Reconcile, Revoke, card_in, parse_governance
 from ledger.origin import Head, Origin, parse_origin
 from node.admin.folder.file_checks import CARD_SECRETS
 from node.admin.folder.keys import (
@@ -38,16 +38,16 @@ from node.admin.folder.keys import (
     plan_rotation,
     stored_keys,
 )
-from node.admin.reach.copies import CopyCheck
+from node.admin.reach.clone_check import CopyCheck
 from node.admin.repair.limits import check_room_for_era
 from node.directory.banned_keys import BANNED_DIRECTORY, ban_keys, is_banned
 from node.directory.config import Config
 from node.directory.opening_file import SignedRepair, load_opening, save_era_opening
 from node.directory.own_cards import is_own_card
 from node.own_log.keyring import needed_keys
-from node.reconcile import repair
+from node.reconcile import new_era
 from node.service.agency_files import AgencyFiles, has_new_root_key
-from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
+from node.service.file_inventory import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from node.witness.cosignature_history import CosignatureHistory
 from pledger.base.files import is_present
 from pledger.base.keyfile import SEALING, public_key_of, read_public_keys, use_of
@@ -78,14 +78,14 @@ class EraDecision:
 class EraPlan:
     """A planned era, and the new keys that its opening names."""
 
-    era: repair.PlannedEra
+    era: new_era.PlannedEra
     rotation: Rotation
     directory: Path
     stolen: Sequence[bytes]
     """The keys to ban."""
 
 
-def preview_era(config: Config, decision: EraDecision, now: datetime.datetime) -> repair.PlannedEra:
+def preview_era(config: Config, decision: EraDecision, now: datetime.datetime) -> new_era.PlannedEra:
     """Return the kept, moved and rejected entries of a new era. Needs no key file, and changes nothing.
 
     The result is only for display, because its keys are throwaway placeholders. Raises as `plan_era` does.
@@ -117,7 +117,7 @@ def plan_era(config: Config, decision: EraDecision, now: datetime.datetime) -> E
                 "this file",
                 path,
             )
-        number = repair.next_number(history.logs, start.origin)
+        number = new_era.next_number(history.logs, start.origin)
         stolen = _newly_stolen(config.directory, start.card) if start.reason_code == KEY_STOLEN else []
         in_force = None if start.confirmed else start.card  # a thief's card must not retire our secrets
         rotation = plan_rotation(config, in_force, start.rotate, number, stolen)
@@ -127,7 +127,7 @@ def plan_era(config: Config, decision: EraDecision, now: datetime.datetime) -> E
         return EraPlan(era=era, rotation=rotation, directory=config.directory, stolen=stolen)
 
 
-def _check_no_grant_in_doubt(in_doubt: Mapping[bytes, int], era: repair.PlannedEra) -> None:
+def _check_no_grant_in_doubt(in_doubt: Mapping[bytes, int], era: new_era.PlannedEra) -> None:
     """Raise `Usage` if dropping the registrars in doubt would end a kept grant, or reject a later one."""
     rejected = {entry.leaf.header.author for entry in era.plan.lists.rejected}
     if undecided := [key for key, grants in in_doubt.items() if grants or key in rejected]:
@@ -144,7 +144,7 @@ def apply_era(plan: EraPlan, passphrase: str | None) -> bytes:
     if plan.stolen:
         ban_keys(plan.directory, plan.stolen)
     apply_rotation(plan.rotation, passphrase)
-    return repair.format_draft(plan.era)
+    return new_era.format_draft(plan.era)
 
 
 def sign_opening(draft: bytes, root: RootKey) -> SignedRepair:
@@ -153,7 +153,7 @@ def sign_opening(draft: bytes, root: RootKey) -> SignedRepair:
     The caller shows the draft first. If it comes from a file, a person has to confirm its registrar keys.
     """
     return SignedRepair(
-        repair.sign_draft(draft, root.signer), repair.sign_further_revokes(draft, root.signer)
+        new_era.sign_draft(draft, root.signer), new_era.sign_further_revokes(draft, root.signer)
     )
 
 
@@ -176,7 +176,7 @@ def install_opening(config: Config, signed: SignedRepair, *, copies: CopyCheck) 
         )
     with AgencyFiles(config) as files:
         check_room_for_era(files.rosters, origin)
-        newest = files.history.logs.standing(config.agency).last_era
+        newest = files.history.logs.fork_choice(config.agency).last_era
     if origin.era <= newest:
         raise Usage(
             "this node already has era {newest} of {agency}, so the opening entry for era {era} is out of "
@@ -209,7 +209,7 @@ def _admitted_by_root(config: Config, card: Card, kept: Head) -> set[bytes]:
     """Return the staff keys that a new root key has to revoke, whichever registrars are confirmed."""
     with AgencyFiles(config) as files:
         authority = files.history.logs.open_era(parse_origin(card.origin), kept).authority
-    everybody = Confirmed(urls=(), named_registrars=registrars_of(authority))
+    everybody = ConfirmedKeys(urls=(), named_registrars=registrars_of(authority))
     return {revoke.key for revoke in Inheritance(authority, everybody).revokes(card)}
 
 
@@ -231,7 +231,7 @@ class _RepairStart:
     reason_code: str
     rotate: Sequence[str]
     revoke: Sequence[bytes]
-    confirmed: Confirmed | None = None
+    confirmed: ConfirmedKeys | None = None
     in_doubt: Mapping[bytes, int] = field(default_factory=dict)
     repeated: Mapping[str, Any] = field(default_factory=dict)
     """The fields by which the new card repeats what a vote has cut off."""
@@ -290,12 +290,12 @@ def _inherited(
     limits = history.logs.limits(own.agency)
     if limits.end is None:
         return None
-    kept = repair.choose_start(history, own, _hour_of(now), reason).authority
+    kept = new_era.choose_start(history, own, _hour_of(now), reason).authority
     *_, root_key = limits.member.root_keys.values()
     return kept if is_root_new(kept, root_key) else None
 
 
-def _confirmed(config: Config, kept: Authority, named: Sequence[bytes]) -> Confirmed:
+def _confirmed(config: Config, kept: Authority, named: Sequence[bytes]) -> ConfirmedKeys:
     """Collect what the folder knows to be the agency's. Raise `Usage` for an unknown ``named`` key."""
     registrars = registrars_of(kept)
     if unknown := set(named) - registrars:
@@ -304,7 +304,7 @@ def _confirmed(config: Config, kept: Authority, named: Sequence[bytes]) -> Confi
         )
     directory = config.directory
     held = stored_keys(directory / NODE_KEY_FILE)
-    return Confirmed(
+    return ConfirmedKeys(
         urls=(config.url,),
         log_keys={key for name, key in held.items() if use_of(name) == "log"},
         system_keys={key for name, key in held.items() if use_of(name) == "system"},
@@ -337,7 +337,7 @@ def _repeat_cut_cards(
     return replace(start, rotate=[*start.rotate, *replaced], repeated=repeated)
 
 
-def _for_new_root(start: _RepairStart, kept: Authority, confirmed: Confirmed) -> _RepairStart:
+def _for_new_root(start: _RepairStart, kept: Authority, confirmed: ConfirmedKeys) -> _RepairStart:
     inheritance = Inheritance(kept, confirmed)
     registrars = start.repeated.get("registrar_keys", start.card.registrar_keys)
     has_registrar = bool(set(registrars) - set(inheritance.dropped_registrars()))
@@ -377,22 +377,22 @@ def _newly_stolen(directory: Path, card: Card) -> list[bytes]:
     return [*sorted(keys - {card.log_key}), card.log_key]
 
 
-def _preview(history: CosignatureHistory, start: _RepairStart, now: datetime.datetime) -> repair.PlannedEra:
+def _preview(history: CosignatureHistory, start: _RepairStart, now: datetime.datetime) -> new_era.PlannedEra:
     placeholders = {use: public_key_of(use, os.urandom(SEED_BYTES)) for use in start.rotate}
     return _plan_repair(history, start, placeholders, now)
 
 
 def _plan_repair(
     history: CosignatureHistory, start: _RepairStart, made: Mapping[str, bytes], now: datetime.datetime
-) -> repair.PlannedEra:
-    changes = repair.EraChanges(
+) -> new_era.PlannedEra:
+    changes = new_era.EraChanges(
         log_key=made["log"],
         reason_code=start.reason_code,
         card={**start.repeated, **_card_changes(start.card, made)},
         revokes=tuple(Revoke(key=key, suspect_from=None) for key in start.revoke),
         confirmed=start.confirmed,
     )
-    era = repair.plan(history, start.origin, _hour_of(now), changes)
+    era = new_era.plan(history, start.origin, _hour_of(now), changes)
     check_room_for_era(history.rosters(), era.origin)
     return era
 

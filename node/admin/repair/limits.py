@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Iterator, Sequence
 
 from ledger.errors import Conflict, LedgerError
-from ledger.forks.standing import limits_of
+from ledger.forks.fork_choice import limits_of
 from ledger.governance.roster import Roster
 from ledger.origin import Origin
 from ledger.sentence import Sentence
 from node.directory.config import Config
-from node.replicas import forks, replica
+from node.replicas import fork_detection, replica
 from node.service.agency_files import AgencyFiles
+from pledger.base.system import as_typed
 from pledger.protocol import heads
 
 WARNING_SHARE = 0.8
@@ -66,7 +66,7 @@ def _era_warnings(files: AgencyFiles) -> Iterator[str]:
 
 
 def _branch_warnings(files: AgencyFiles) -> Iterator[str]:
-    if sum(files.history.store.branch_bytes(str(files.origin)).values()) >= forks.BRANCH_BYTES_MAX:
+    if sum(files.history.store.branch_bytes(str(files.origin)).values()) >= fork_detection.BRANCH_BYTES_MAX:
         yield Sentence(
             "the other histories of this log have reached the size limit, so a repair may leave out their "
             "entries. If a copy of this node wrote them, keep its folder. After the repair, ask each clerk "
@@ -90,7 +90,7 @@ def _card_warnings(files: AgencyFiles) -> Iterator[str]:
             "node -o card.draft --dir {dir}",
             closed=max(numbers),
             number=current.card.number,
-            dir=shlex.quote(str(files.config.directory)),
+            dir=as_typed([files.config.directory]),
         )
 
 

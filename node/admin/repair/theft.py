@@ -10,13 +10,13 @@ from pathlib import Path
 from ledger.days import day_of
 from ledger.forks.new_root import is_root_new
 from ledger.governance.authorization import Authority, PlacedGrant, apply, valid_grants
-from ledger.governance.events import Card, parse_governance
+from ledger.governance.public_records import Card, parse_governance
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Head, Place, parse_origin
 from node.admin.repair.eras import opening_parts
 from node.directory.config import Config
 from node.service.agency_files import AgencyFiles
-from node.service.folder import SHEET_FILE
+from node.service.file_inventory import SHEET_FILE
 from pledger.base.files import is_file
 from pledger.base.keyfile import RECOVERY, root_key_files
 

@@ -7,13 +7,14 @@ root folder, which is ``/`` on a real server.
 from __future__ import annotations
 
 import os
-import shlex
 import subprocess
 import sysconfig
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from importlib import resources
+from itertools import chain
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -29,8 +30,8 @@ from node.directory.config import (
     parse_address,
 )
 from node.directory.stored_passphrase import stored_passphrase_path
-from node.service.folder import NODE_KEY_FILE
-from node.store.notes import BackupNote
+from node.service.file_inventory import NODE_KEY_FILE
+from node.store.status_files import BackupNote
 from pledger.base import system
 from pledger.base.files import (
     PUBLIC_MODE,
@@ -46,10 +47,11 @@ from pledger.base.files import (
     staged,
 )
 from pledger.base.keyfile import check_new_passphrase, read_key_file
+from pledger.base.system import as_typed
 from pledger.errors import Usage
 
 USER = "pledger"
-HOME = "var/lib/pledger"
+HOME = system.SERVICE_HOME
 BACKUPS = "var/backups/pledger"
 KEY_COPIES = "media/apart"
 UNITS = "etc/systemd/system"
@@ -129,6 +131,11 @@ proxy_cache_path /var/lib/nginx/{host}-{port} keys_zone={host}-{port}:64k;
 Plain ``/v1/status`` and the logs are never cached. An old status would make a restarted node look like a
 second copy, and an old tile would hide a fork.
 """
+_SITE_FILES = {
+    "caddy": ("etc/caddy/Caddyfile",),
+    "nginx": ("etc/nginx/conf.d/*.conf", "etc/nginx/sites-enabled/*"),
+}
+"""The files from which each web server reads its sites on Debian."""
 _READERS_UPSTREAM = """\
 # An address stays with one reader, which counts its rate limits.
 upstream readers-{host}-{port} {{
@@ -185,6 +192,11 @@ class ServerPlan:
         return self.root == Path("/")
 
     @property
+    def has_systemd(self) -> bool:
+        """Whether ``systemctl`` works, unlike in most containers. With ``--root``, that is assumed."""
+        return not self.is_real or is_folder(Path("/run/systemd/system"))
+
+    @property
     def directory(self) -> Path:
         """The agency's directory."""
         return self.root / HOME / self.agency
@@ -204,6 +216,18 @@ def installed_as(directory: Path) -> ServerPlan | None:
             if is_file(server.root / UNITS / "pledger@.service"):
                 return server
     return None
+
+
+def web_server_of(server: ServerPlan, url: str) -> str | None:
+    """Return the web server whose configuration names the host of ``url``; None unless there is just one."""
+    host = (urlsplit(url).hostname or "").encode()
+    found = set[str]()
+    for name, patterns in _SITE_FILES.items():
+        for path in chain.from_iterable(map(server.root.glob, patterns)):
+            with suppress(OSError):  # the advice then names no web server
+                if host in path.read_bytes():
+                    found.add(name)
+    return found.pop() if len(found) == 1 else None
 
 
 def newest_service_backup(directory: Path) -> BackupNote | None:
@@ -249,7 +273,7 @@ def check_readers_possible(config: Config) -> None:
             "guides/POSTGRESQL.md), stop the node, then: pledger node store copy --log-store LOG_ADDRESS "
             "--key-store KEYS_ADDRESS --dir {dir}. If the node has never run, write log_store and key_store "
             "into node.toml instead",
-            shlex.quote(str(config.directory)),
+            as_typed([config.directory]),
         )
 
 
@@ -288,7 +312,7 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
         ),
         *_link_steps(server.root / "usr/local/bin/pledger", program),
     ]
-    if files and server.is_real and is_folder(Path("/run/systemd/system")):
+    if files and server.is_real and server.has_systemd:
         files.append(InstallStep("reload the systemd units", partial(_run, "systemctl", "daemon-reload")))
     return [*_user_steps(server), *_folder_steps(server), *_passphrase_steps(server, ask_passphrase), *files]
 

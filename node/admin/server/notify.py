@@ -17,7 +17,7 @@ from pathlib import Path
 from ledger.errors import LedgerError, StoreError
 from node.directory.config import load_config
 from node.service.health import HealthFinding
-from node.store.notes import NOTIFIED_FILE, NotifiedNote, read_note, write_note
+from node.store.status_files import NOTIFIED_FILE, NotifiedNote, read_note, write_note
 from pledger.base import system
 
 TIMEOUT_S = 60

@@ -1,4 +1,4 @@
-"""Installs TweetNaCl for families' old browsers (`node.web.tweetnacl`), from npm or from a file.
+"""Installs TweetNaCl for families' old browsers (`node.pages.tweetnacl`), from npm or from a file.
 
 ``npm pack`` downloads the package and runs none of its scripts. One file is read from the package, and
 installed only if it has the pinned hash.
@@ -16,7 +16,7 @@ from pathlib import Path
 from ledger.errors import StoreError, VerificationError
 from ledger.sentence import Sentence
 from node.admin.server.install import InstallStep
-from node.web import tweetnacl
+from node.pages import tweetnacl
 from pledger.base.files import PUBLIC_MODE, disk_errors, make_folder, read_file, replace_file
 
 NPM = "npm"

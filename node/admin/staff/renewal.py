@@ -25,9 +25,9 @@ from ledger.governance.authorization import (
     trusted_grants,
     valid_grants,
 )
-from ledger.governance.events import parse_scope, scope_commitment
-from ledger.persistent import LayeredMap
-from ledger.records.rights import kinds_of_role, mark_of
+from ledger.governance.public_records import parse_scope, scope_commitment
+from ledger.immutable import LayeredMap
+from ledger.records.rights import kinds_of_role, school_prefix
 from ledger.schema.record_types import RecordSchema
 from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
@@ -81,7 +81,7 @@ def read_scopes(
         with AgencyFiles(load_config(agency.path)) as files:
             log, keys = files.databases
             data_keys = KeyStore(keys, files.wrapping_keys(passphrase), os.urandom, is_read_only=True)
-            staff = indexed_keys(log, data_keys, mark_of(school)) if school else authority.grants
+            staff = indexed_keys(log, data_keys, school_prefix(school)) if school else authority.grants
             granted = {placed.grant.scope for key in staff for placed in authority.grants.get(key, ())}
             openings += read_scope_openings(log, data_keys, granted)
     except LedgerError as error:

@@ -11,13 +11,13 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 
 from ledger.governance.authorization import PlacedGrant, valid_grants_on
-from ledger.governance.events import parse_scope
+from ledger.governance.public_records import parse_scope
 from ledger.records.record import Record
-from ledger.records.rights import MARK_BYTES, is_own, mark_of
-from ledger.schema.vocabulary import About, Scope
+from ledger.records.rights import SCHOOL_PREFIX_BYTES, is_own, school_prefix
+from ledger.schema.vocabulary import Scope, UnitDetails
 from node.own_log.sequencer import OwnEntry, Sequencer
+from node.records.store.bodies import BodyStore
 from node.records.store.grant_index import GrantIndex
-from node.records.store.records import BodyStore
 from node.records.store.scopes import Scopes
 from pledger.protocol.organisation import Organisation
 
@@ -29,7 +29,7 @@ class Organisations:
     sequencer: Sequencer
     bodies: BodyStore
     grants: GrantIndex
-    _found: dict[tuple[str, About | None], Organisation] = field(default_factory=dict)
+    _found: dict[tuple[str, UnitDetails | None], Organisation] = field(default_factory=dict)
 
     def of_unit(self, unit: str) -> Organisation:
         """Return the name and contact details of a school or issuer, from its newest grant."""
@@ -62,7 +62,7 @@ class Organisations:
             if is_own(scope, record):
                 return self._organisation(scope.unit, scope.about)
         # A restore can lose the opening of a grant. The school's newest grant then names the school.
-        keeper = self._newest_scope(record.pseudonym[:MARK_BYTES])
+        keeper = self._newest_scope(record.pseudonym[:SCHOOL_PREFIX_BYTES])
         return self.of_unit(record.issuer or (keeper.unit if keeper else ""))
 
     def value_of(self, record: Record) -> dict[str, str] | None:
@@ -70,17 +70,17 @@ class Organisations:
         organisation = self.of_record(record)
         return None if organisation is None else asdict(organisation)
 
-    def _newest_scope(self, mark: bytes) -> Scope | None:
-        return self.grants.newest_scope(mark, self.sequencer.state.authority)
+    def _newest_scope(self, prefix: bytes) -> Scope | None:
+        return self.grants.newest_scope(prefix, self.sequencer.state.authority)
 
-    def _organisation(self, unit: str, signed_as: About | None) -> Organisation:
+    def _organisation(self, unit: str, signed_as: UnitDetails | None) -> Organisation:
         if (unit, signed_as) not in self._found:
             self._found[unit, signed_as] = self._find(unit, signed_as)
         return self._found[unit, signed_as]
 
-    def _find(self, unit: str, signed_as: About | None) -> Organisation:
+    def _find(self, unit: str, signed_as: UnitDetails | None) -> Organisation:
         registered_by = self.of_agency(self.sequencer.origin.agency).registered_by
-        scope = self._newest_scope(mark_of(unit))
+        scope = self._newest_scope(school_prefix(unit))
         if scope is None or scope.about is None:
             return Organisation(id=unit, registered_by=registered_by)
         about = signed_as or scope.about

@@ -24,7 +24,7 @@ from ledger.log.leaf import parse_leaf
 from ledger.records.erasure import (
     Copy,
     ErasureProof,
-    Knowledge,
+    KnownPortfolio,
     SlipEvent,
     StaffRight,
     proven_records,
@@ -44,12 +44,12 @@ from ledger.records.requests import (
     parse_envelope,
     second_of,
 )
-from ledger.records.rights import MARK_BYTES
+from ledger.records.rights import SCHOOL_PREFIX_BYTES
 from node.own_log.sequencer import Sequencer
 from node.records.access.read import RecordAccess
 from node.records.erasure.erasure_proofs import ErasureProofs
 from node.records.store.losses import Loss, Losses
-from node.turns import Steps, as_long_as
+from node.scheduler import Steps, as_long_as
 
 _KEPT = "resent_proofs"
 _UNDONE = "undone"
@@ -81,18 +81,20 @@ class RepeatedErasures:
 
     def apply_all_kept(self) -> Steps[None]:
         """Reapply the stored erasure proofs for all schools that have recovered from a data loss."""
-        for mark in sorted({pupil[:MARK_BYTES] for pupil in self.losses.pupils_with_proven()}):
-            yield from as_long_as(partial(self._has_caught_up, mark), self.apply_kept({mark}))
+        for prefix in sorted({pupil[:SCHOOL_PREFIX_BYTES] for pupil in self.losses.pupils_with_proven()}):
+            yield from as_long_as(partial(self._has_caught_up, prefix), self.apply_kept({prefix}))
             yield
 
-    def _has_caught_up(self, mark: bytes) -> bool:
-        return not self.losses.is_waiting(mark)
+    def _has_caught_up(self, prefix: bytes) -> bool:
+        return not self.losses.is_waiting(prefix)
 
-    def apply_kept(self, marks: Set[bytes]) -> Steps[None]:
+    def apply_kept(self, prefixes: Set[bytes]) -> Steps[None]:
         """Reapply the stored erasure proofs, pupil by pupil, for the schools with these hashed codes."""
-        proofs = {pupil: list[ErasureProof]() for pupil in self.losses.pupils_with_proven(marks)}
-        for mark in marks:
-            kept = self.access.sealed("resent_proof").find("school = ? ORDER BY name", self._school_tag(mark))
+        proofs = {pupil: list[ErasureProof]() for pupil in self.losses.pupils_with_proven(prefixes)}
+        for prefix in prefixes:
+            kept = self.access.sealed("resent_proof").find(
+                "school = ? ORDER BY name", self._school_tag(prefix)
+            )
             for (_, data), _ in kept:
                 proof = codec.load(ErasureProof, data, "proof")
                 proofs.setdefault(proof.pseudonym, []).append(proof)
@@ -141,7 +143,7 @@ class RepeatedErasures:
         records = _records(proof)
         if proof.confirmation is None and not _has_chosen_keys(records, held):
             return set()
-        known = Knowledge(
+        known = KnownPortfolio(
             ledger_id=state.ledger_id,
             agency=state.origin.agency,
             record_schema=held.record_schema,

@@ -25,9 +25,9 @@ from ledger.records.retention import SeenSchema, last_day, schemas_in_force
 from ledger.schema.record_types import RecordSchema, kept_until
 from node.own_log.sequencer import Sequencer
 from node.records.access.read import RecordAccess
-from node.records.store.access_log import JournalRow
+from node.records.store.access_journal import JournalRow
+from node.scheduler import Steps, as_long_as
 from node.store.database import step_slices
-from node.turns import Steps, as_long_as
 
 CHECKED_MAX = 1_000_000
 """Most records that are checked in an hour for each length of time. They take some minutes, so the next

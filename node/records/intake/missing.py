@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from hashlib import sha256
 
 from ledger import codec
-from ledger.log.state import ChainState
+from ledger.log.chain import ChainState
 from ledger.origin import Place
 from node.own_log.own_log import OwnLog
 from node.records.intake.record_contents import RecordContents
@@ -39,7 +39,7 @@ def look_for_lost_contents(stores: Stores, own: OwnLog, contents: RecordContents
         jsonlog.event("contents.missing", level=logging.WARNING, entries=len(missing), own=lost.own)
     contents.ask_for_bodies(missing)
     _note_lost_requests(stores, state, rows if lost.own else [])
-    if rows and not lost.entries:
+    if rows and not lost.entries and not lost.unlogged:  # or their records would look damaged
         lost_keys.forget_rows(stores.database, rows)
 
 

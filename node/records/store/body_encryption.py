@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 
 from ledger import crypto
 from ledger.crypto import NONCE_BYTES
+from ledger.errors import VerificationError
 from node.records.store.datakeys import DataKey, KeyAbsence, KeyStore
-from node.records.store.pupil_summaries import unlock_stored
 from node.records.store.record_compression import lengthen, shorten_each
-from node.store.database import Database
+from node.store.database import Damaged, Database
 
 PADDING_STEP_BYTES = 32
 """The length of an encrypted body is a multiple of this number. The exact length would show the kind of
@@ -51,8 +51,11 @@ def open_body(database: Database, key_store: KeyStore, number: int, sealed: byte
 
 
 def unlock_body(database: Database, key: bytes, sealed: bytes) -> Body:
-    """Decrypt a body from ``database``; raise `StoreError` if it is damaged."""
-    return split_body(unlock_stored(database, key, _ZERO_NONCE + sealed))
+    """Decrypt a body from ``database``; raise `Damaged` if that fails."""
+    try:
+        return split_body(crypto.unlock(key, _ZERO_NONCE + sealed))
+    except VerificationError:
+        raise Damaged("{path} is damaged: a stored value cannot be decrypted", database.path) from None
 
 
 def split_body(filled: bytes) -> Body:

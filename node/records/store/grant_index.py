@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ledger.governance.authorization import Authority, trusted_grants
-from ledger.governance.events import Grant, parse_scope
-from ledger.records.rights import mark_of
+from ledger.governance.public_records import Grant, parse_scope
+from ledger.records.rights import school_prefix
 from ledger.schema.vocabulary import Scope
 from node.records.store.datakeys import KeyStore
 from node.records.store.scopes import Scopes
@@ -28,20 +28,20 @@ SCHEMA = Schema(
 )
 
 
-def indexed_keys(database: Database, data_keys: KeyStore, mark: bytes) -> set[bytes]:
+def indexed_keys(database: Database, data_keys: KeyStore, prefix: bytes) -> set[bytes]:
     """Return the keys that the index has for a school or issuer, whether their grants count or not."""
     query = "SELECT name, masked_key FROM school_grant WHERE school = ?"
-    return {data_keys.masked(*row) for row in database.rows(query, (_tag(data_keys, mark),))}
+    return {data_keys.masked(*row) for row in database.rows(query, (_tag(data_keys, prefix),))}
 
 
-def _tag(data_keys: KeyStore, mark: bytes) -> bytes:
-    return data_keys.school_tag(mark, "grants")
+def _tag(data_keys: KeyStore, prefix: bytes) -> bytes:
+    return data_keys.school_tag(prefix, "grants")
 
 
 class GrantIndex:
     """An index of the staff keys granted at each school or issuer.
 
-    A ``mark`` is the hash of the school's code (`ledger.records.rights.mark_of`).
+    A ``prefix`` is the hash of the school's code (`ledger.records.rights.school_prefix`).
     """
 
     def __init__(self, database: Database, data_keys: KeyStore, scopes: Scopes) -> None:
@@ -56,7 +56,7 @@ class GrantIndex:
         """Index the grants whose rights are stored in clear text, inside the caller's transaction."""
         for grant in grants:
             if opening := self._scopes.opening(grant.scope):
-                school = _tag(self._keys, mark_of(parse_scope(opening).unit))
+                school = _tag(self._keys, school_prefix(parse_scope(opening).unit))
                 name = self._name_of(grant)
                 masked_key = self._keys.masked(name, grant.key)
                 self._database.insert("school_grant", school=school, name=name, masked_key=masked_key)
@@ -74,27 +74,31 @@ class GrantIndex:
             with self._database.transaction():
                 self.add(missing)
 
-    def keys_at(self, marks: Iterable[bytes], authority: Authority) -> list[bytes]:
+    def keys_at(self, prefixes: Iterable[bytes], authority: Authority) -> list[bytes]:
         """Return the keys that were ever granted at these schools or issuers, the oldest first."""
-        keys = {key for mark in marks for key in indexed_keys(self._database, self._keys, mark)}
+        keys = {key for prefix in prefixes for key in indexed_keys(self._database, self._keys, prefix)}
         in_log = (key for key in keys if key in authority.grants)
         return sorted(in_log, key=lambda key: (authority.grants[key][0].place, key))
 
-    def newest_scope(self, mark: bytes, authority: Authority) -> Scope | None:
+    def newest_scope(self, prefix: bytes, authority: Authority) -> Scope | None:
         """Return the newest scope that has the name of a school or issuer, and whose grant is trusted."""
         if authority is not self._newest_at:
             self._newest = {}
             self._newest_at = authority
-        if mark not in self._newest:
+        if prefix not in self._newest:
             grants = [
-                placed for key in self.keys_at([mark], authority) for placed in trusted_grants(authority, key)
+                placed
+                for key in self.keys_at([prefix], authority)
+                for placed in trusted_grants(authority, key)
             ]
             grants.sort(key=lambda placed: placed.place)
             openings = (self._scopes.opening(placed.grant.scope) for placed in reversed(grants))
             scopes = map(parse_scope, filter(None, openings))
-            named = (scope for scope in scopes if scope.about is not None and mark_of(scope.unit) == mark)
-            self._newest[mark] = next(named, None)
-        return self._newest[mark]
+            named = (
+                scope for scope in scopes if scope.about is not None and school_prefix(scope.unit) == prefix
+            )
+            self._newest[prefix] = next(named, None)
+        return self._newest[prefix]
 
     def _name_of(self, grant: Grant) -> bytes:
         return self._keys.identity_tag(grant.key, b"grant" + grant.scope)

@@ -18,8 +18,8 @@ from dataclasses import dataclass
 
 from ledger.entry import RECORDS_MAX
 from ledger.governance.authorization import Authority, valid_grants
+from ledger.log.chain import ChainState
 from ledger.log.leaf import Leaf, parse_leaf
-from ledger.log.state import ChainState
 from ledger.origin import Place
 from node.records.store.datakeys import SLOT_BITS
 from node.store.database import Database, batches
@@ -32,11 +32,12 @@ class LostEntries:
     """The entries that cannot be decrypted.
 
     ``entries`` are the ids of entries that their authors can send again. ``own`` is the number of entries
-    that the node wrote itself.
+    that the node wrote itself, and ``unlogged`` of those on a branch that the log lacks.
     """
 
     entries: tuple[bytes, ...] = ()
     own: int = 0
+    unlogged: int = 0
 
 
 def note_rows(database: Database, data_keys: Iterable[int]) -> None:
@@ -78,14 +79,15 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
     system = system_keys(state)
     entries = []
     own = 0
-    for place in _affected_places(database, set(rows), logs, state):
+    places = list(_affected_places(database, set(rows), logs, state))
+    for place in filter(None, places):
         leaf = logs.leaf(state.origin, place)
         assert leaf is not None, "an entry that was found stands in an era of this log"
         if leaf.header.author in system:
             own += 1
         else:
             entries.append(leaf.header.entry_id)
-    return LostEntries(entries=tuple(entries), own=own)
+    return LostEntries(entries=tuple(entries), own=own, unlogged=places.count(None))
 
 
 def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iterator[bytes]:
@@ -112,7 +114,7 @@ def unreadable(
     """Return the private entries whose contents are missing, including the node's own."""
     used = database.column(f"SELECT DISTINCT data_key >> {SLOT_BITS} FROM record WHERE data_key IS NOT NULL")
     rows = set(used).difference(keys.column("SELECT row_number FROM data_keys"))
-    places = _affected_places(database, rows, logs, state) if rows else ()
+    places = filter(None, _affected_places(database, rows, logs, state) if rows else ())
     leaves = [*_absent_leaves(store, logs, state), *(logs.leaf(state.origin, place) for place in places)]
     return [leaf for leaf in leaves if leaf is not None and not leaf.header.is_public]
 
@@ -131,10 +133,11 @@ def system_keys(state: ChainState) -> set[bytes]:
 
 def _affected_places(
     database: Database, rows: Set[int], logs: StoredLogs, state: ChainState
-) -> Iterator[Place]:
+) -> Iterator[Place | None]:
     """Yield the log positions of the entries that are encrypted with keys in the lost ``rows``.
 
-    Grants with lost scopes come first, because other entries depend on them.
+    Grants with lost scopes come first, because other entries depend on them. None stands for an entry on
+    a branch that the log lacks.
     """
     sealed = database.rows(f"SELECT commitment, data_key >> {SLOT_BITS} FROM scope")
     scopes = {commitment for commitment, row in sealed if row in rows}
@@ -145,10 +148,9 @@ def _affected_places(
         f"SELECT DISTINCT place - place % {RECORDS_MAX}, data_key >> {SLOT_BITS} FROM record "
         "WHERE data_key IS NOT NULL"
     )
-    for marks, places in batches(sorted({place for place, row in records if row in rows})):
+    for placeholders, places in batches(sorted({place for place, row in records if row in rows})):
         for (entry_id,) in database.rows(
-            f"SELECT entry_id FROM body_entry WHERE place IN ({marks}) ORDER BY place", places
+            f"SELECT entry_id FROM body_entry WHERE place IN ({placeholders}) ORDER BY place", places
         ):
-            entry_place = logs.find_entry(history, entry_id)
-            if entry_place is not None:  # otherwise the log lacks the entry's branch
-                yield Place(entry_place[0].origin.era, entry_place[1])
+            found = logs.find_entry(history, entry_id)
+            yield None if found is None else Place(found[0].origin.era, found[1])

@@ -2,7 +2,7 @@
 
 The migration drops their tables. SQL cannot erase a data key, so the migration first lists the keys in
 ``proposal_key``. The rows stay there until the operator has been told, because any command may be the first
-to open the database, and only ``node run`` has a log.
+to open the database, and only ``node run`` has a log. So a database of release 0.6.0 may still have them.
 """
 
 from __future__ import annotations
@@ -45,7 +45,6 @@ SCHEMA = Schema(
             "DROP TABLE muted_slip",
         ),
     ),
-    writers_only=(1,),
 )
 
 

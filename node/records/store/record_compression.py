@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from ledger.caches import erasable_cache
 from ledger.records.record import SALT_BYTES
 
-_MARK = b"\xc1"
+_ESCAPE = b"\xc1"
 """First byte of each replacement. This byte is rare, because no value in msgpack begins with it."""
 _REPEATED = (
     b"\xa5basis\x81\xa3act\xa6273-fz\xa9pseudonym\xc4\x20",
@@ -29,12 +29,12 @@ _REPEATED = (
 )
 """The replaced byte strings. A replacement on disk is the number in this list, so the order must never
 change. New byte strings may be added at the end."""
-_SHORT = [(long, _MARK + bytes([number])) for number, long in enumerate(_REPEATED)]
-_SHORT.insert(0, (_MARK, _MARK + b"\xff"))
+_SHORT = [(long, _ESCAPE + bytes([number])) for number, long in enumerate(_REPEATED)]
+_SHORT.insert(0, (_ESCAPE, _ESCAPE + b"\xff"))
 _OF_OWNER = [_SHORT[place] for place in (1, 2, 3, 6)]
 """Replacements for owner parts. Searching owner parts for the rest would take most of the time."""
-_END = _MARK + b"\xfe"
-"""Separates owner parts while they are shortened together. This mark is never stored."""
+_END = _ESCAPE + b"\xfe"
+"""Separates owner parts while they are shortened together. This separator is never stored."""
 
 
 def shorten_each(records: Sequence[tuple[bytes, bytes]]) -> list[bytes]:

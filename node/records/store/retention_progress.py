@@ -1,6 +1,6 @@
 """Remembers how far the retention schedule was carried out (`node.records.erasure.retention`).
 
-Tables, which `node.records.store.records` creates:
+Tables, which `node.records.store.bodies` creates:
 - ``retention``: for each group of records, the place and day up to which it was checked.
 - ``roster_seen``: the day on which the node first saw each roster version.
 """

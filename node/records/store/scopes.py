@@ -1,6 +1,6 @@
 """Stores granted rights (role, school, kinds), of which the log has only a hash.
 
-The table ``scope`` maps that hash to the encrypted opening. `node.records.store.records` creates the table
+The table ``scope`` maps that hash to the encrypted opening. `node.records.store.bodies` creates the table
 and opens the transactions.
 """
 
@@ -56,9 +56,9 @@ def read_scope_openings(database: Database, key_store: KeyStore, commitments: Se
     """Decrypt these granted rights if their data keys exist. Writes nothing."""
     return [
         unlock_body(database, key, sealed).owner
-        for marks, some in batches(sorted(commitments))
+        for placeholders, some in batches(sorted(commitments))
         for number, sealed in database.rows(
-            f"SELECT data_key, sealed FROM scope WHERE commitment IN ({marks})", some
+            f"SELECT data_key, sealed FROM scope WHERE commitment IN ({placeholders})", some
         )
         if isinstance(key := key_store.key(number), bytes)
     ]

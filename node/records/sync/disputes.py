@@ -44,9 +44,9 @@ class Disputes:
         """Begin with an empty cache."""
         self._cache: dict[bytes, _Cached] = {}
 
-    def at_schools(self, access: RecordAccess, marks: Iterable[bytes]) -> Iterator[Dispute]:
-        """Yield the open disputes at the schools with these marks (hashes of the schools' codes)."""
-        for alias in (OBJECTIONS_ALIAS + mark.hex() for mark in marks):
+    def at_schools(self, access: RecordAccess, prefixes: Iterable[bytes]) -> Iterator[Dispute]:
+        """Yield the open disputes at the schools with these prefixes (hashes of the schools' codes)."""
+        for alias in (OBJECTIONS_ALIAS + prefix.hex() for prefix in prefixes):
             objections = access.all_found_by(alias)
             by_hash = {objection.hash: objection for objection in objections}
             for pseudonym in {objection.pseudonym for objection in objections}:
@@ -61,7 +61,7 @@ class Disputes:
         moved = access.contents.moved
         waiting = [record.hash for record in access.journal.pending_of(pseudonym) if not is_plain(record)]
         # In a repaired log, the same events as for the summaries change which stored records count.
-        history = None if moved is None else (moved.mark(), access.bodies.summaries.forgotten)
+        history = None if moved is None else (moved.revision(), access.bodies.summaries.forgotten)
         version = (access.bodies.portfolios.version_of(tag), waiting, history)
         if tag not in self._cache or self._cache[tag].version != version:
             if len(self._cache) >= PUPILS_MAX:

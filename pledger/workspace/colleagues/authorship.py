@@ -22,7 +22,7 @@ from ledger.records.requests import MS_PER_DAY
 from ledger.records.rights import is_kept_by
 from ledger.schema.vocabulary import Scope
 from pledger.protocol.messages import ProblemAnswer
-from pledger.protocol.recovery import RecordOrigin, ask_origin
+from pledger.protocol.refetch import RecordOrigin, ask_origin
 from pledger.workspace.store.encrypted import SealedTable
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session

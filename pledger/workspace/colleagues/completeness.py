@@ -15,7 +15,7 @@ from functools import partial
 from ledger.errors import Malformed, VerificationError
 from ledger.records.rights import is_kept_by
 from pledger.protocol.messages import ProblemAnswer, Unreachable
-from pledger.protocol.recovery import ask_latest
+from pledger.protocol.refetch import ask_latest
 from pledger.workspace.colleagues.reading_rights import reading_rights
 from pledger.workspace.store.missing import BACKUP, MISSING, NAMES_ONLY
 from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S

@@ -23,7 +23,7 @@ from typing import Literal, TypeAlias
 
 from ledger import codec
 from ledger.codec import MapForm
-from ledger.crypto import Sealed, SigningKey
+from ledger.crypto import SealPurpose, SigningKey
 from ledger.days import day_number, day_of
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.sentence import Sentence
@@ -173,7 +173,7 @@ def report_refused(session: Session, path: Path, problem: object) -> None:
 def make_greeting(signer: SigningKey, code: str, terms: Terms, today: int) -> Greeting:
     """Return a signed offer to add the person with the check code ``code`` as a colleague."""
     content = codec.dump(_GreetingContent(code=code, greeter=signer.public_key))
-    data = seal_signed(Sealed.GREETING, content, signer, _key_of(code).public_key)
+    data = seal_signed(SealPurpose.GREETING, content, signer, _key_of(code).public_key)
     return Greeting(code=code, terms=terms, last_day=today + JOIN_DAYS, data=data)
 
 
@@ -189,7 +189,7 @@ def find_answer(session: Session, folder: Path, greeting: Greeting) -> bytes | N
     try:
         data = read_file(path, bytes_max=BYTES_MAX)
         key = writer_of(data)
-        if _code_of(key, open_signed(Sealed.GREETING_ANSWER, data, session.signer)) != greeting.code:
+        if _code_of(key, open_signed(SealPurpose.GREETING_ANSWER, data, session.signer)) != greeting.code:
             raise VerificationError("the answer is not from the person whose check code you typed")
     except (Malformed, VerificationError, StoreError) as error:
         report_refused(session, path, error)
@@ -239,7 +239,7 @@ def read_greetings(session: Session, folder: Path, own: OwnCode, staff: Collecti
             problem = Sentence("the key that has used your check code has no rights at your organisation")
             report_refused(session, _path(folder, own.code, greeter, _GREETING), problem)
         return own
-    answer = seal_signed(Sealed.GREETING_ANSWER, own.proof, session.signer, greeter)
+    answer = seal_signed(SealPurpose.GREETING_ANSWER, own.proof, session.signer, greeter)
     return replace(own, greeter=greeter, answer=answer)
 
 
@@ -250,7 +250,7 @@ def _greeters(session: Session, folder: Path, code: str) -> Iterator[bytes]:
     for path in paths:
         try:
             data = read_file(path, bytes_max=BYTES_MAX)
-            plain = open_signed(Sealed.GREETING, data, _key_of(code))
+            plain = open_signed(SealPurpose.GREETING, data, _key_of(code))
             content = codec.load(_GreetingContent, plain, path.name)
             if (content.code, content.greeter) != (code, writer_of(data)):
                 raise VerificationError("the person who wrote this file does not know your check code")

@@ -18,7 +18,7 @@ from typing import Any
 
 from ledger.codec import typed
 from ledger.errors import LedgerError, Malformed, MissingData
-from ledger.records.slip import share_mark, share_of
+from ledger.records.slip import share_of, share_tag
 from ledger.sentence import Sentence
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
@@ -55,7 +55,7 @@ class SharingTerms:
             "until": self.until.isoformat(),
             "lang": current(),
             "text": hashlib.sha256(translated(text).encode()).hexdigest(),
-            "share": share_mark(share_of(number, ledger_id, agency)),
+            "share": share_tag(share_of(number, ledger_id, agency)),
         }
 
 
@@ -130,8 +130,8 @@ def query(session: Session, number: str, agency: str) -> dict[str, Any]:
         if problem.problem.code != "node.unreadable":
             raise
         raise Usage(
-            "{agency} has no shared records for this access number: it was issued for another agency, or "
-            "the sharing has ended. Ask the family",
+            "{agency} has no shared records for this access number: it was issued for another agency, the "
+            "sharing has ended, or the node has lost it. Ask the family",
             agency,
         ) from None
     asked = AnsweredQuery(

@@ -12,9 +12,9 @@ from itertools import groupby
 from ledger.records.record import Record
 from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
+from pledger.column_mapping.questions import SUBJECT
+from pledger.column_mapping.saved import PERIOD
 from pledger.drafts.rows import Draft
-from pledger.imports.questions import SUBJECT
-from pledger.imports.saved import PERIOD
 from pledger.workspace.feed.source import FeedSource
 from pledger.workspace.store.encrypted import SealedTable
 from pledger.workspace.sync.session import Session

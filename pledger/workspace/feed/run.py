@@ -27,9 +27,9 @@ from ledger.records.record import Record
 from ledger.schema.vocabulary import FEED
 from ledger.sentence import pack
 from pledger.base.labels import Label, parse_label
+from pledger.column_mapping.row_outcomes import Account
 from pledger.drafts.rows import Draft
 from pledger.errors import CellProblem, UnreadableSource, Usage
-from pledger.imports.account import Account
 from pledger.workspace.catch_up import catch_up_or_raise
 from pledger.workspace.colleagues.exchange import exchange_with_colleagues
 from pledger.workspace.feed.periods import NEW_PERIOD, approve_period, period_doubt

@@ -6,7 +6,7 @@ and are never read, because their answers applied to all files.
 
 from __future__ import annotations
 
-from pledger.imports.saved import SavedMapping
+from pledger.column_mapping.saved import SavedMapping
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
 
 MAPPINGS_MAX = 200

@@ -63,6 +63,8 @@ from pledger.workspace.store.register import PupilNames
 from pledger.workspace.sync.session import Session
 
 ChildState: TypeAlias = Literal["new", "here", "back", "namesake", "wrong"]
+NAMESAKES = "namesakes"
+"""Stands for all children who are `ListedChild.is_listed_apart`, in an answer about whom to enrol."""
 NO_CLASSES = Sentence("this ledger has no classes and no years of study")
 
 
@@ -111,6 +113,8 @@ class ListedChild:
     """Whether a person still has to decide if the child will be enrolled."""
     is_numbered: bool = False
     """Whether the child is enrolled already, and gets a second number from the list."""
+    is_listed_apart: bool = False
+    """Whether the list itself has the child and all pupils of a similar name, each with another local id."""
     leavers: Sequence[Pupil] = ()
     """The former pupils of this name. The child may be one of them, under a new number."""
     same_as: Pupil | None = None
@@ -143,6 +147,12 @@ class Enrolment:
         return [child for child in self.children if child.is_chosen]
 
     @property
+    def open_namesakes(self) -> list[ListedChild]:
+        """The children for whom the one answer about `NAMESAKES` saves questions; none if it saves none."""
+        children = [child for child in self.children if child.is_open and child.is_listed_apart]
+        return children if len(children) > 1 else []
+
+    @property
     def classes(self) -> Mapping[str, int]:
         """Class name to the number of children who will be enrolled in the class."""
         return Counter(child.row.cells["class"] for child in self.chosen)
@@ -169,7 +179,7 @@ class Enrolment:
 
 def read_enrolment(
     session: Session,
-    rows: Iterable[Row],
+    rows: Sequence[Row],
     notice: ShownNotice,
     said: Mapping[str, bool | str],
     *,
@@ -178,9 +188,10 @@ def read_enrolment(
 ) -> Enrolment:
     """Compare a class list with the class register; return each child's state, and drafts for new children.
 
-    ``said`` contains the choices of a person: `Row.address` to whether the child is enrolled, and "" to
-    whether all other new children are. A leaver's local id says that the child is this leaver, who is
-    enrolled. With ``again`` the children in the class register are enrolled again.
+    ``said`` contains the choices of a person: `Row.address` to whether the child is enrolled, `NAMESAKES` to
+    whether all other namesakes within the list are, and "" to whether all other new children are. A leaver's
+    local id says that the child is this leaver, who is enrolled.
+    With ``again`` the children in the class register are enrolled again.
     With ``any_year`` a row may state the class of an earlier school year.
     """
     refused = [
@@ -189,7 +200,7 @@ def read_enrolment(
         if stored.changes and stored.state == "refused"
     ]
     refused_pupils = [change.pupil for stored in refused for change in stored.changes]
-    finder = _ChildFinder(session, refused_pupils, said, again=again)
+    finder = _ChildFinder(session, refused_pupils, rows, said, again=again)
     children = finder.with_second_numbers([finder.find(row) for row in rows])
     drafts, problems = _drafts(session, children, notice, any_year=any_year)
     return Enrolment(children=children, drafts=drafts, problems=problems, refused=refused)
@@ -281,18 +292,20 @@ class _ChildFinder:
         self,
         session: Session,
         before: Iterable[Pupil],
+        rows: Iterable[Row],
         said: Mapping[str, bool | str],
         *,
         again: bool,
     ) -> None:
         """Index the class register. ``before`` are the pupils of refused enrolments.
 
-        For ``said`` and ``again`` see `read_enrolment`.
+        For ``rows``, ``said`` and ``again`` see `read_enrolment`.
         """
         register = session.register
         self._unit = session.workspace.settings.unit
         self._has_classes = has_classes(session.record_schema.kinds)
         self._said = said
+        self._listed = {row.cells.get(LOCAL_ID, "") for row in rows}
         self._again = again
         self._children = Children(register.pupils.values())
         self._by_number = by_number(register.pupils.values())
@@ -469,6 +482,10 @@ class _ChildFinder:
                 pupil=pupil,
                 is_chosen=bool(self._said.get(row.address, self._said.get("", True))),
             )
+        return replace(self._namesake(row, pupil, namesakes), leavers=leavers)
+
+    def _namesake(self, row: Row, pupil: Pupil, namesakes: Sequence[Pupil]) -> ListedChild:
+        """Build the list entry for a new child whose name resembles those of other pupils."""
         namesake = namesakes[0]
         where = namesake.class_name or say("enrolled") if namesake.is_enrolled else say("in this list")
         if namesake.left:
@@ -480,7 +497,11 @@ class _ChildFinder:
             other=namesake.local_id,
             where=where,
         )
-        return replace(self._child_to_confirm(row, "namesake", pupil, text, is_usual=False), leavers=leavers)
+        is_apart = all(one.local_id in self._listed and not one.left for one in (pupil, *namesakes))
+        child = self._child_to_confirm(row, "namesake", pupil, text, is_usual=False)
+        if child.is_open and is_apart and NAMESAKES in self._said:
+            child = replace(child, is_open=False, is_chosen=self._said[NAMESAKES] is True)
+        return replace(child, is_listed_apart=is_apart)
 
     def _child_to_confirm(
         self, row: Row, state: ChildState, pupil: Pupil, text: str, *, is_usual: bool

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from decimal import Decimal
 
 from ledger.sentence import Sentence
 from pledger.drafts.cells import FILE_BYTES_MAX
@@ -25,8 +26,10 @@ def parse_lines(data: bytes, source: str) -> dict[int, Fact]:
 def _parse_fact(line: bytes, number: int, source: str) -> Fact:
     """Parse a line of JSON with exactly the keys pupil, kind and fields: a feed cannot confirm warnings."""
     try:
-        value = json.loads(line.decode("utf-8-sig"), object_pairs_hook=_without_repeated_names)
-    except (ValueError, RecursionError):
+        value = json.loads(
+            line.decode("utf-8-sig"), object_pairs_hook=_without_repeated_names, parse_float=Decimal
+        )
+    except (ValueError, ArithmeticError, RecursionError):
         value = None
     match value:
         case {"pupil": str(pupil), "kind": str(kind), "fields": dict(fields), **rest} if not rest:

@@ -27,6 +27,7 @@ from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
 from pledger.protocol.signed_request import CheckVerdict, Word
 from pledger.workspace.catch_up import catch_up
+from pledger.workspace.colleagues.thefts import fetch_suspect
 from pledger.workspace.model.gradebook import NoMark
 from pledger.workspace.recording.checks import FACT_WITHDRAWN, is_confirmed, review_drafts, withdrawn_problem
 from pledger.workspace.recording.other_stays import ERASED, OtherStays
@@ -47,6 +48,8 @@ class Verdicts:
     record_schema: RecordSchema
     register: Register
     own_key: bytes
+    suspect: frozenset[bytes] = frozenset()
+    """Hashes of those existing records in the verdicts that were signed with a stolen key."""
 
     @property
     def counts(self) -> Counter[Word]:
@@ -156,6 +159,11 @@ class ListPlan:
     def known(self) -> int:
         """Number of records that are in the ledger already."""
         return len(self.recorded)
+
+    @property
+    def suspect(self) -> int:
+        """Number of records in the ledger that the list repeats or contradicts, and that are suspect."""
+        return len(self.verdicts.suspect) if self.verdicts else 0
 
     @property
     def entries(self) -> int:
@@ -355,13 +363,23 @@ def fetch_verdicts(session: Session, drafts: Sequence[Draft], records: Sequence[
     """
     try:
         verdicts = session.check(records)
+        suspect = fetch_suspect(session, _signed_by_others(session, verdicts))
     except (Unreachable, Undone, ProblemAnswer) as error:
         if isinstance(error, ProblemAnswer) and is_refusal(error.problem.status):
             whole = CellProblem(file=drafts[0].file, text=error.problem.detail, code=error.problem.code)
             raise ListRefused([whole]) from None
         session.screen.tell(News(code="node.not_asked", detail=str(error)))
         return None
-    return _verdicts(session, drafts, records, verdicts)
+    return replace(_verdicts(session, drafts, records, verdicts), suspect=suspect)
+
+
+def _signed_by_others(session: Session, verdicts: Iterable[CheckVerdict]) -> set[bytes]:
+    """Return the live records that the verdicts name, except for those of this key, which is not stolen."""
+    return {
+        verdict.existing
+        for verdict in verdicts
+        if verdict.existing and verdict.word != "withdrawn" and verdict.signer != session.signer.public_key
+    }
 
 
 def _verdicts(

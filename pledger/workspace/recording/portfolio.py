@@ -7,7 +7,7 @@ examination offices and clubs have added. The node shows the family who has read
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Literal, TypeAlias
 
@@ -15,6 +15,7 @@ from ledger.codec import Hash, MapForm, typed
 from ledger.errors import VerificationError
 from ledger.records.record import Record, parse_record
 from pledger.protocol.signed_request import ask_staff
+from pledger.workspace.colleagues.thefts import fetch_suspect
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.encrypted import SealedTable
 from pledger.workspace.store.outbox import OutboxEntry
@@ -56,6 +57,8 @@ class SignedRecord:
     """The staff key that signed the record, as 64 hex digits."""
     issuer: str | None
     """Code of the examination office or club that added the record; None for the school's own records."""
+    is_suspect: bool = False
+    """Whether the key that signed the record has been reported stolen. No certificate can show the record."""
 
 
 class _PortfolioAnswer(MapForm, frozen=True):
@@ -83,6 +86,10 @@ def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
                 raise VerificationError("the node answered with a different record from the requested record")
             state: RecordState = "certified" if entry_id in certified else "accepted"
             records.append(_described(record, pupil.local_id, entry_id.hex(), author.hex(), state))
+    suspect = {
+        name.hex() for name in fetch_suspect(session, [bytes.fromhex(record.id) for record in records])
+    }
+    records = [replace(record, is_suspect=record.id in suspect) for record in records]
     return sorted(records, key=lambda record: record.period)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from ledger.schema.line import line_key, line_problem
 from pledger.drafts.cells import clean
 from pledger.drafts.curricula import similar_subject
-from pledger.drafts.wording import NameFinder, review_line
+from pledger.drafts.sensitive_text import NameFinder, review_line
 from pledger.errors import Usage
 from pledger.workspace.store.subjects import DECISIONS, ListName, decide, read_lists
 from pledger.workspace.sync.session import Session

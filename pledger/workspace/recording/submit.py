@@ -21,7 +21,7 @@ from pledger.workspace.model.pupil import Change
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import NOBODY, PupilNames
 from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition, sign_records
-from pledger.workspace.sync.places import ProvenPlace, fetch_place
+from pledger.workspace.sync.receipt_checks import ProvenPlace, fetch_place
 from pledger.workspace.sync.session import Session
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from ledger.errors import LedgerError
 from ledger.proofs.record_proof import make_record_proof
-from ledger.records.credential import award_text, proof_document
+from ledger.records.open_badge import award_text, proof_document
 from ledger.records.record import Record
 from pledger.i18n import current
 from pledger.protocol.messages import ProblemAnswer, Unreachable

@@ -1,7 +1,7 @@
 """Stores which pupils' records this computer has to get back from the node, and who else has their names.
 
 `pledger.workspace.colleagues.completeness` decides what is missing, and
-`pledger.workspace.colleagues.recovery` fetches it.
+`pledger.workspace.colleagues.refetch` fetches it.
 """
 
 from __future__ import annotations

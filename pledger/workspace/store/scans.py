@@ -11,6 +11,7 @@ import hashlib
 from collections.abc import Iterable, Iterator
 
 from ledger.records.record import Record
+from ledger.sentence import Sentence
 from pledger.workspace.store.database import Database
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.tags import Tags
@@ -18,6 +19,10 @@ from pledger.workspace.store.tags import Tags
 FIELD = "evidence_hash"
 BYTES_MAX = 10 * 1024 * 1024
 """Enough for a scanner's PDF or a camera's photo. Each backup has all scans."""
+TOO_LARGE = Sentence(
+    "The file is larger than {size} MB, so this computer will keep only its checksum, not the file itself.",
+    BYTES_MAX // 1024**2,
+)
 _TABLE = "scans"
 _IS_NAMED = "EXISTS (SELECT 1 FROM index_rows WHERE topic = sealed_rows.name)"
 """The name of a scan's row is the topic under which the index lists the records that name the scan."""

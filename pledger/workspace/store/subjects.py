@@ -22,8 +22,8 @@ from ledger.schema.record_types import OWN_SCALE, Kind
 from ledger.sentence import Sentence
 from pledger.drafts.curricula import curricula, is_in_curriculum
 from pledger.drafts.names import sort_key
+from pledger.drafts.sensitive_text import FieldFinding
 from pledger.drafts.values import listed_mark
-from pledger.drafts.wording import FieldFinding
 from pledger.workspace.store.encrypted import NewestAnswers, SealedStore
 
 ListName: TypeAlias = Literal["subject_title", "value"]

@@ -15,12 +15,12 @@ from pathlib import Path
 
 from ledger import codec
 from ledger.errors import Malformed, StoreError, VerificationError
-from ledger.forks.standing import limits_of
+from ledger.forks.fork_choice import limits_of
 from ledger.governance.authorization import Authority
-from ledger.governance.events import Grant, Revoke
+from ledger.governance.public_records import Grant, Revoke
 from ledger.governance.roster import Roster
+from ledger.log.chain import ChainState, JudgedLeaf
 from ledger.log.layout import Progress, Source
-from ledger.log.state import ChainState, JudgedLeaf
 from ledger.origin import Origin
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import open_checkpoint
@@ -28,12 +28,12 @@ from ledger.tlog.merkle import HASH_BYTES
 from ledger.tlog.note import verifier_of
 from ledger.verify.bookmark import Bookmark, bookmark_of, state_at
 from ledger.verify.rosters import read_checked_rosters
+from pledger.audit.archive import eras_of
+from pledger.audit.histories import read_branch
+from pledger.audit.sources import HttpSource, branches_in
 from pledger.base.files import read_file, replace_file
 from pledger.base.version import VERSION
 from pledger.client.http_client import HttpClient
-from pledger.dossier.archive import eras_of
-from pledger.dossier.histories import read_branch
-from pledger.dossier.sources import HttpSource, branches_in
 from pledger.protocol.messages import ProblemAnswer
 from pledger.workspace.store.folder import Target
 from pledger.workspace.sync.public_log import read_log
@@ -82,7 +82,7 @@ def checked_state(
             warn(text)
         if log.has_problems:  # a bookmark does not know the entries without effect, which may be repeated
             return state
-        if log.agency.standing.open_branches():  # a certificate may yet choose the other side
+        if log.agency.fork_choice.open_branches():  # a certificate may yet choose the other side
             return state
     data = codec.dump_json(bookmark_of(state))
     try:

@@ -23,7 +23,7 @@ from dataclasses import dataclass, replace
 
 from ledger.days import day_of
 from ledger.log.leaf import parse_leaf
-from ledger.records.erasure import DAYS_HIDDEN, Copy, ErasureProof, Knowledge, proven_records
+from ledger.records.erasure import DAYS_HIDDEN, Copy, ErasureProof, KnownPortfolio, proven_records
 from ledger.records.proven_grants import rights_among
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND, MS_PER_DAY
@@ -354,7 +354,7 @@ class Erasures:
         note_erased(self.store, requested, self.today)
         return {name for name, report in reports.items() if proven.issuperset((name, *report.earlier))}
 
-    def _knowledge(self, pseudonyms: Set[bytes], trust: ErasureTrust) -> dict[bytes, Knowledge]:
+    def _knowledge(self, pseudonyms: Set[bytes], trust: ErasureTrust) -> dict[bytes, KnownPortfolio]:
         """Collect the locally stored evidence about some pupils, without asking the node.
 
         A slip counts even if its entry was refused. Otherwise the node could hide a slip by refusing its
@@ -377,7 +377,7 @@ class Erasures:
         shown_again_ms = SHOWN_AGAIN.read(self.store)
         events = SLIP_EVENTS.read(self.store)
         return {
-            pseudonym: Knowledge(
+            pseudonym: KnownPortfolio(
                 ledger_id=trust.ledger_id,
                 agency=trust.agency,
                 record_schema=trust.schemas[-1].record_schema,

@@ -11,7 +11,7 @@ import random
 from collections.abc import Iterable
 
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.governance.events import Card
+from ledger.governance.public_records import Card
 from ledger.origin import parse_origin
 from pledger.base.failures import contained
 from pledger.client.http_client import HttpClient
@@ -19,7 +19,7 @@ from pledger.protocol.environment import CancelSwitch
 from pledger.protocol.node_name import NodeName
 from pledger.workspace.store.database import read_note, reading, write_note, writing
 from pledger.workspace.store.folder import WorkspaceFolder
-from pledger.workspace.sync.places import Cards, parse_cards, read_cards
+from pledger.workspace.sync.receipt_checks import Cards, parse_cards, read_cards
 
 ASKED_MAX = 3
 """Most agencies that a search asks. They are chosen at random, so that a dishonest one only causes a delay.

@@ -18,15 +18,15 @@ from typing import Literal
 from ledger.crypto import SigningKey, is_signature
 from ledger.days import day_number
 from ledger.errors import MissingData, VerificationError
-from ledger.governance.events import Grant, Revoke, parse_governance
+from ledger.governance.public_records import Grant, Revoke, parse_governance
 from ledger.governance.roster import Roster
 from ledger.log.layout import Progress, Source
 from ledger.log.leaf import own_violations, parse_leaf
 from ledger.tlog.proof import parse_proof
 from ledger.verify.rosters import read_checked_rosters
+from pledger.audit.sources import HttpSource
 from pledger.base.files import is_present, replace_file
 from pledger.client.http_client import HttpClient
-from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.protocol.environment import CancelSwitch
 from pledger.protocol.invitation import Invitation, invitation_to, is_invitation, parse_invitation
@@ -51,8 +51,8 @@ from pledger.workspace.store.folder import (
 )
 from pledger.workspace.sync.checked_log import Warn, state_at_node
 from pledger.workspace.sync.find_node import is_among
-from pledger.workspace.sync.places import Cards, prove_place, read_cards, target_of
 from pledger.workspace.sync.public_log import ask_agency
+from pledger.workspace.sync.receipt_checks import Cards, prove_place, read_cards, target_of
 
 KeyStatus = Literal["unknown", "granted", "revoked"]
 """Whether the log has granted rights to a staff key, or revoked the key. A grant may have expired."""
@@ -99,8 +99,8 @@ def fetch_key_status(
     """
     key = workspace.public_key()
     with HttpClient(node.target.url, node=node.target.node) as client:
-        if standing := client.run(_proven_status(key, node)):
-            return standing
+        if status := client.run(_proven_status(key, node)):
+            return status
     authority = state_at_node(node.target, workspace.home, progress, warn).authority
     if key in authority.revoked:
         return "revoked"

@@ -11,22 +11,21 @@ from dataclasses import dataclass
 
 from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.governance.roster import Roster
+from ledger.log.chain import ChainState
 from ledger.log.layout import Progress, Source
-from ledger.log.state import ChainState
 from ledger.origin import Origin, Place
 from ledger.rules import RULES
 from ledger.verify.agency import AgencyVerifier
 from ledger.verify.ledger import certify_alone, open_agencies
 from pledger.base.workers import verify_many
 from pledger.client.http_client import HttpClient
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.node_name import fetch_identity
 
 
 def ask_agency(client: HttpClient) -> str:
     """Return the agency that a node claims to belong to. The caller checks the claim."""
-    status = client.run(fetch_json("/v1/status"))
-    agency = status.get("agency")
-    if not isinstance(agency, str):
+    agency = client.run(fetch_identity()).agency
+    if agency is None:
         raise Malformed("{url} answers, but is not a pledger node", client.base_url)
     return agency
 
@@ -76,8 +75,8 @@ def read_log(
         )
     verifier.run()
     certify_alone(verifier, agencies, with_cosignatures=False)
-    state = verifier.standing.state
-    if state is None or verifier.standing.lacks_final_head:
+    state = verifier.fork_choice.state
+    if state is None or verifier.fork_choice.lacks_final_head:
         broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]
         is_absent = all(log.checkpoint is None for log in verifier.logs)
         if not broken or (broken[0].code == "log.missing" and is_absent):

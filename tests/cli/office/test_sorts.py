@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.office.web.answers import path_of
+from cli.office.web.responses import path_of
 from cli.office.web.wording import WORDING
 from cli.terminal.options import now
 from ledger.schema.record_types import school_year

@@ -16,11 +16,13 @@ import pytest
 import trustme
 
 from cli.terminal.output import DONE, UNREACHABLE
+from pledger.base.version import VERSION
 from tests import clock
 from tests.support.agencies import REPOSITORY
 from tests.support.operator_commands import founded
 from tests.support.ports import free_ports
 from tests.support.remedies import ending
+from tests.support.statuses import captured_status
 from tests.support.web_pages import WebPages
 
 pytestmark = pytest.mark.usefixtures("real_clock")  # OpenSSL reads the computer's clock
@@ -28,7 +30,8 @@ pytestmark = pytest.mark.usefixtures("real_clock")  # OpenSSL reads the computer
 DAY = datetime.timedelta(days=1)
 with clock.real():
     NOW = datetime.datetime.now(datetime.UTC)
-STATUS = b'{"origin": "test/district/1", "is_sequencing": true}'
+STATUS = json.dumps(captured_status("node") | {"process": "", "version": VERSION}).encode()
+"""The doctor takes this for the node of a folder in which no process has noted its name."""
 
 
 def served(authority: trustme.CA, *names: str, **days: datetime.datetime) -> ssl.SSLContext:
@@ -133,8 +136,7 @@ def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
             settings.write_text(settings.read_text().replace(f'url = "{agency.url}"', f'url = "{url}"'))
             agency.change_config("proxies = []", 'proxies = ["127.0.0.1"]')
             tls = served(authority, "localhost", not_before=NOW - 9 * DAY, not_after=NOW + days * DAY)
-            body = b'{"agency": "district"}'
-            pages.enter_context(WebPages(port, body=body, media_type="application/json", tls=tls))
+            pages.enter_context(WebPages(port, body=STATUS, media_type="application/json", tls=tls))
             commands.append(["node", "doctor", "--dir", str(agency.directory), "--json"])
         answers = run_trusting(tmp_path, commands)
     for texts, (_, output, _) in zip(expected.values(), answers, strict=True):
@@ -157,7 +159,7 @@ def test_a_renewed_certificate_ends_the_finding(tmp_path: Path, authority: trust
         )
         return dict(json.loads(said))
 
-    server = WebPages(port, body=b'{"agency": "district"}', media_type="application/json", tls=tls)
+    server = WebPages(port, body=STATUS, media_type="application/json", tls=tls)
     with server, ending("certificate", agency, doctor=doctor) as remedy:
         remedy.quote("renew the certificate and reload the web server")
         authority.issue_cert("localhost").configure_cert(tls)

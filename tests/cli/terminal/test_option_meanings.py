@@ -44,9 +44,11 @@ MEANINGS = {
     "--town": "town",
     "--until": "last day",
     "--url": "node.*(URL|address)|URL.*node",
+    "--verbose": "show .*all ",
     "--wait": "until",
     "--yes": "ask.* confirmation",
     "-o": "write|create|save|export",
+    "-v": "show .*all ",
 }
 """What the help of an option must say, if commands word it differently. Any other option has a single text.
 

@@ -65,7 +65,7 @@ def test_a_common_option_works_before_and_after_each_command(
     [
         ("node doctor --status --notify", "--notify does not apply with --status"),
         ("node restore --moved --check", "--check does not apply with --moved"),
-        ("node restore --yes", "give --dir"),
+        ("node restore --yes", "--dir FOLDER"),
         ("prove abcdef -o proof --timeout 60", "--timeout applies only with --receipt"),
         ("staff renew --widen --until 2099-01-01", "--until does not apply with --widen"),
         (f"staff renew --until 2099-01-01 --key {'a' * 64}", "--key applies only with --widen"),

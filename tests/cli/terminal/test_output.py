@@ -206,6 +206,19 @@ def test_one_fault_of_the_node_is_explained_once_and_no_consequence_is_lost() ->
     assert "objections" in second and second.endswith("for the same reason")
 
 
+def test_one_cause_is_told_once_however_many_entries_it_hits() -> None:
+    @command("tell", "pledger tell")
+    def telling() -> None:
+        """Lose many entries for one reason, and one for another."""
+        details = ["no rights", "too late", *["no rights"] * 99]
+        output.tell(
+            *(News(code="receipt.refused", entry=f"{n:016}", detail=one) for n, one in enumerate(details))
+        )
+
+    first, more, other = CliRunner().invoke(telling).stderr.splitlines()
+    assert "no rights" in first and "99 more entries: 0000000000000002" in more and "too late" in other
+
+
 def test_a_name_of_any_alphabet_is_shown_and_json_is_ascii() -> None:
     """JSON is escaped, so that no pipe can damage it."""
     table = Table(columns=["имя"], rows=[["Сказкина Алёна"], ["a\nb"]])

@@ -15,6 +15,7 @@ import pytest
 from tests import clock
 from tests.support.advised_options import all_commands
 from tests.support.memory_ledger import World
+from tests.support.new_users import NewUser
 from tests.support.source_texts import ROOT, trees, walk
 from tests.support.staff_workspace import connected
 from tools import texts
@@ -163,3 +164,36 @@ def test_without_a_terminal_a_command_ends_instead_of_asking(folder: Path, tmp_p
     os.close(held)
     assert done.returncode == 2
     assert b"--passphrase-file" in done.stderr
+
+
+# Pasting.
+
+
+def pasted_into_bash(line: str, folder: Path) -> list[str]:
+    """Return the words that an interactive bash with a history makes of a pasted line."""
+    ours, theirs = pty.openpty()
+    process = subprocess.Popen(
+        ["bash", "--norc", "--noediting", "-i"],
+        env={"HOME": str(folder), "PATH": os.environ["PATH"]},
+        cwd=folder,
+        stdin=theirs,
+        stdout=theirs,
+        stderr=theirs,
+        start_new_session=True,
+    )
+    os.close(theirs)
+    os.write(ours, f"true\ntrue\nprintf '%s\\0' {line} > words\nexit\n".encode())
+    while read_some(ours):
+        pass
+    os.close(ours)
+    process.wait(DEADLINE_S)
+    return (folder / "words").read_text("utf-8").split("\0")[:-1]
+
+
+def test_a_printed_command_survives_an_interactive_bash(tmp_path: Path) -> None:
+    """Double quotes would let bash insert an old command."""
+    assert pasted_into_bash('"pupil:1!2=p1"', tmp_path) == ["pupil:1true=p1"]
+    typed = ["pupil:1!2=p1", 'it\'s "$HOME" `id` !!', "Сказкина Алёна", "~/*.csv", "a\\b;#{1,2}"]
+    words = ["import", *(word for text in typed for word in ("--set", text))]
+    printed = NewUser(tmp_path / "user").say(*words, code=2).splitlines()[-1]
+    assert pasted_into_bash(printed, tmp_path) == ["pledger", *words, "FILE", "--yes"]

@@ -20,7 +20,18 @@ from types import ModuleType
 from typing import TypeAlias
 
 from tests.forger.attempt import Attempts
-from tests.forger.stories import endings, eras, families, informants, kinds, records, rosters, schools, thefts
+from tests.forger.stories import (
+    endings,
+    eras,
+    families,
+    informants,
+    kinds,
+    names,
+    records,
+    rosters,
+    schools,
+    thefts,
+)
 
 Story: TypeAlias = Callable[[], Attempts]
 
@@ -34,7 +45,7 @@ def _stories_in(*modules: ModuleType) -> dict[str, Story]:
     }
 
 
-STORIES = _stories_in(records, kinds, thefts, eras, rosters, families, informants, schools, endings)
+STORIES = _stories_in(records, kinds, thefts, eras, rosters, families, informants, schools, endings, names)
 
 
 def tell(story: Story) -> Attempts:

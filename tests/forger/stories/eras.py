@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from msgspec.structs import replace as with_fields
 
-from ledger.governance.events import Revoke
-from ledger.log.state import head_of
+from ledger.governance.public_records import Revoke
+from ledger.log.chain import head_of
 from ledger.origin import Place
 from ledger.tlog.merkle import leaf_hash
 from tests.forger.attempt import (

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from msgspec.structs import replace as with_fields
 
-from ledger.governance.events import Revoke
-from ledger.log.state import head_of, open_era
+from ledger.governance.public_records import Revoke
+from ledger.log.chain import head_of, open_era
 from ledger.origin import Place
 from tests.forger.attempt import DISPUTED, FORKED, INCOMPLETE, ONE_NODE, VERIFIED, Attempts
 from tests.forger.files import certify, forge, govern

@@ -7,8 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from ledger.tlog.proof import format_proof
+from pledger.audit.verify_record import BEGINNING_BYTES
 from pledger.base.keyfile import COST_MIN, write_key_file
-from pledger.dossier.single import BEGINNING_BYTES
 from tests.forger.attempt import (
     FAILED,
     FORGED,
@@ -75,7 +75,8 @@ def a_key_file_is_named_like_an_award() -> Attempts:
 def a_strangers_database_lies_in_the_true_folder() -> Attempts:
     true = made_by("true")
     copycat = made_by("copycat").inputs
-    yield true.scene.attempt(copycat["evidence"], copycat["node-folder"] | true.inputs["folder"], FAILED)
+    folder = copycat["node-folder"] | true.inputs["folder"]
+    yield true.scene.attempt(copycat["evidence"], folder, INCOMPLETE)
 
 
 def a_receipt_claims_a_later_format() -> Attempts:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from msgspec.structs import replace as with_fields
 
-from ledger.governance.events import scope_commitment
+from ledger.governance.public_records import scope_commitment
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.proof import format_proof
 from tests.forger.attempt import (

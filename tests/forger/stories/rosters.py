@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.origin import Place
 from tests.forger.attempt import (
     FAILED,

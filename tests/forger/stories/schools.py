@@ -5,19 +5,19 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from ledger.governance.events import scope_commitment
+from ledger.governance.public_records import scope_commitment
 from ledger.origin import Place
-from ledger.schema.vocabulary import About
+from ledger.schema.vocabulary import UnitDetails
 from tests.forger.attempt import FORGED, SCOPE, VERIFIED, Attempts
 from tests.forger.files import Entered, certify, govern, saved, zipped
 from tests.forger.scene import Scene
 from tests.support.memory_ledger import DAY, Log, record
 
-_TRUE = About(title="Elmfield School", town="Wrenby")
-_FALSE = About(title=f"{FORGED} College")
+_TRUE = UnitDetails(title="Elmfield School", town="Wrenby")
+_FALSE = UnitDetails(title=f"{FORGED} College")
 
 
-def _grant(log: Log, name: str, about: About, last_day: int = DAY + 300, **changes: Any) -> bytes:
+def _grant(log: Log, name: str, about: UnitDetails, last_day: int = DAY + 300, **changes: Any) -> bytes:
     """Give a key a scope with a name; return the opening."""
     scope = log.scope_opening(name, about=about, **changes)
     govern(log, log.grant(name, scope=scope_commitment(scope), valid_until=last_day), by="registrar")
@@ -47,11 +47,11 @@ def a_family_puts_another_school_into_its_file() -> Attempts:
     invented = log.scope_opening(about=_FALSE)
     of_colleague = _grant(log, "colleague", _FALSE)
     of_other_agency = _grant(scene.world.logs["sport"], "clerk", _FALSE, kinds=("contest_award",))
-    expired = _grant(log, "clerk", About(title=f"{FORGED} Academy"), last_day=DAY - 1)
+    expired = _grant(log, "clerk", UnitDetails(title=f"{FORGED} Academy"), last_day=DAY - 1)
     of_other_kind = _grant(log, "clerk", _FALSE, kinds=("notice",))
     govern(log, log.grant(scope=scope_commitment(b"noise")), by="registrar")
     won = scene.record()
-    later = _grant(log, "clerk", About(title=f"{FORGED} Institute"))
+    later = _grant(log, "clerk", UnitDetails(title=f"{FORGED} Institute"))
     yield from _unnamed(
         scene, won, invented, of_colleague, of_other_agency, expired, of_other_kind, b"noise", later
     )

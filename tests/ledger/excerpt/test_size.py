@@ -9,7 +9,7 @@ from ledger.excerpt.form import Question, format_message, parse_excerpt
 from ledger.excerpt.view import Informant, check_excerpt
 from ledger.governance.quorum import format_card_entries, parse_card_entries
 from ledger.verify.trust import trust_in
-from pledger.dossier.informants import AGENCIES_WANTED
+from pledger.audit.informants import AGENCIES_WANTED
 from tests.support.cut_files import excerpt_of
 from tests.support.forked_logs import work
 from tests.support.memory_ledger import DAY, MemorySource, World

@@ -6,7 +6,7 @@ import pytest
 
 from ledger.errors import MissingData
 from ledger.forks.branches import Position
-from ledger.log.state import head_of
+from ledger.log.chain import head_of
 from tests.support.forked_logs import MemoryBranch, branches_of, cut, forked, reopened
 
 

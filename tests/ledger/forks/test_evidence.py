@@ -14,7 +14,7 @@ from ledger import codec
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.forks import evidence
 from ledger.forks.evidence import SuspectKeys, check_evidence, kept_evidence, parse_evidence
-from ledger.governance.events import KEYS_MAX, URLS_MAX, format_governance
+from ledger.governance.public_records import KEYS_MAX, URLS_MAX, format_governance
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.log.leaf import parse_leaf
 from ledger.tlog import note
@@ -171,7 +171,7 @@ def test_an_index_beyond_the_first_difference_is_no_evidence() -> None:
             evidence._leaf_side(history.reader, index, evidence._checkpoint(history.note))
             for history in (one, two)
         ]
-        with pytest.raises(VerificationError, match="before index"):
+        with pytest.raises(VerificationError, match=r"differ before \w+/1/\d"):
             check_evidence(codec.encode([*value[:4], index, *sides]), suspects())
 
 

@@ -8,27 +8,29 @@ from xml.etree import ElementTree
 import pytest
 
 from ledger.forks.branches import START
+from ledger.forks.fork_choice import ForkChoice
 from ledger.forks.graph import ERAS_SHOWN, SIDES_SHOWN, fork_graph
-from ledger.forks.standing import Standing
-from ledger.log.state import head_of
+from ledger.log.chain import head_of
 from ledger.tlog.merkle import leaf_hash
 from ledger.verify.ledger import audit
 from ledger.verify.log import LogVerifier
-from pledger.look.fork_drawing import fork_lines, fork_picture
-from pledger.look.style import templates
+from pledger.theme.fork_drawing import fork_lines, fork_picture
+from pledger.theme.style import templates
 from tests.support import hostile_trees
 from tests.support.forked_logs import cut, dishonest, era_after, forked, nothing, reopened, work
 from tests.support.ledger_files import ALL, certified, pinned, tree
 from tests.support.memory_ledger import Files, Log, MemorySource
 
 
-def standing_in(files: Files, log: Log) -> Standing[LogVerifier]:
+def fork_choice_in(files: Files, log: Log) -> ForkChoice[LogVerifier]:
     agencies = audit(MemorySource(files), log.world.ledger_id).agencies
-    return next(agency.standing for agency in agencies if agency.agency == log.agency)
+    return next(agency.fork_choice for agency in agencies if agency.agency == log.agency)
 
 
 def drawn(files: Files, log: Log) -> str:
-    return "".join(f"\n{line}" for line in fork_lines(fork_graph(standing_in(files, log)), "en"))
+    return "".join(
+        f"\n{line}" for line in fork_lines(fork_graph("district", fork_choice_in(files, log)), "en")
+    )
 
 
 def test_a_log_that_never_forked_is_not_drawn() -> None:
@@ -45,17 +47,17 @@ def test_a_branch_is_unresolved_until_its_repair_is_certified() -> None:
 
 
 TWO_FORKS = r"""
-  *      common part: 3 entries    era 1, #0-2, certified
+  *      common part: 3 entries    district/1/0-2, certified
   |\
-  | o    other history: 1 entry    era 1, #3, not certified; found after the repair
+  | o    other history: 1 entry    district/1/3, not certified; found after the repair
   |\
-  | o-.  other history: 2 entries  era 1, #3-4, not certified; closed by a repair
-  *   :  kept: 3 entries           era 1, #3-5, certified
-  *   :  repair: era 2 begins      era 2, #0, certified
-  *<--'  moved: 2 entries          era 2, #1-2, certified; listed by the repair
+  | o-.  other history: 2 entries  district/1/3-4, not certified; closed by a repair
+  *   :  kept: 3 entries           district/1/3-5, certified
+  *   :  repair: era 2 begins      district/2/0, certified
+  *<--'  moved: 2 entries          district/2/1-2, certified; listed by the repair
   |\
-  | o    other history: 1 entry    era 2, #3, not certified; unresolved
-  o      this history: 2 entries   era 2, #3-4, not certified"""
+  | o    other history: 1 entry    district/2/3, not certified; unresolved
+  o      this history: 2 entries   district/2/3-4, not certified"""
 
 
 def test_two_forks_are_drawn_whichever_branch_is_the_main_one() -> None:
@@ -84,7 +86,7 @@ def test_junk_does_not_hide_a_second_certified_history() -> None:
     for log in logs[:2]:
         log.kept = {"checkpoint.certified": log.cosigned(ALL)}
     text = drawn(tree(*logs, shared=3), logs[0])
-    assert "#3, certified; unresolved" in text and text.endswith("Branches not shown: 1")
+    assert "district/1/3, certified; unresolved" in text and text.endswith("Branches not shown: 1")
 
 
 def test_only_the_newest_eras_are_drawn() -> None:
@@ -107,13 +109,17 @@ def test_files_that_vanish_after_the_verdict_are_named_instead_of_drawn() -> Non
     source = MemorySource(tree(*logs, shared=3))
     agencies = audit(source, logs[0].world.ledger_id).agencies
     source.files.clear()
-    [line] = [line for agency in agencies for line in fork_lines(fork_graph(agency.standing), "en")]
+    [line] = [
+        line
+        for agency in agencies
+        for line in fork_lines(fork_graph(agency.agency, agency.fork_choice), "en")
+    ]
     assert "cannot be drawn" in line and "tile/entries" in line
 
 
 def test_the_picture_is_an_svg_file_whatever_the_agency_is_called(tmp_path: Path) -> None:
     logs = pinned([3, 2])
-    graph = fork_graph(standing_in(tree(*logs, eras=(reopened(logs),), shared=3), logs[0]))
+    graph = fork_graph("district", fork_choice_in(tree(*logs, eras=(reopened(logs),), shared=3), logs[0]))
     assert graph
     template = templates(tmp_path).from_string('{% import "look.html" as look %}{{ look.fork(picture) }}')
     svg = ElementTree.fromstring(template.render(picture=fork_picture(graph, "</title><a>&", "ru")))
@@ -125,7 +131,7 @@ def test_an_era_that_keeps_nothing_has_the_whole_first_era_as_its_rival() -> Non
     [log] = pinned([1])
     era = era_after([log], START, 2)
     dishonest(era, nothing(START), card=era.card())
-    graph = fork_graph(standing_in(tree(log, eras=(era,)), log))
+    graph = fork_graph("district", fork_choice_in(tree(log, eras=(era,)), log))
     assert graph is not None
     assert [(run.role, run.era, run.start, run.end) for run in graph.runs] == [
         ("rival", 1, 0, 4),

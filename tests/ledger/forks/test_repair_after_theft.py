@@ -5,17 +5,17 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ledger.forks.repair import BranchFacts, before_unknown_pins, choose_kept, keeps_final
-from ledger.governance.events import Revoke
-from ledger.log.state import head_of
+from ledger.governance.public_records import Revoke
+from ledger.log.chain import head_of
 from tests.support.forked_logs import (
     branches_of,
     cut,
     era_after,
     era_card,
+    fork_choice_with,
     forked,
     plan_for,
     replace_root,
-    standing_with,
     work,
 )
 from tests.support.memory_ledger import Log
@@ -35,11 +35,11 @@ def test_only_a_revocation_that_took_effect_and_is_not_cut_off_is_repeated() -> 
     revoke_clerk(forged, "nobody")
     new = era_after([kept], head_of(kept.state), 2)
     card = era_card(new, registrar_keys=(new.key("registrar 2").public_key,))
-    assert plan_for(new, logs, [head_of(forged.state)], card=card).lost_revokes(standing_with(logs)) == []
+    assert plan_for(new, logs, [head_of(forged.state)], card=card).lost_revokes(fork_choice_with(logs)) == []
     plan = plan_for(new, logs, [head_of(genuine.state)], card=card)
-    assert plan.lost_revokes(standing_with(logs)) == [revoke]
+    assert plan.lost_revokes(fork_choice_with(logs)) == [revoke]
     replace_root(kept, head_of(kept.state), 2)
-    assert plan.lost_revokes(standing_with(logs)) == []
+    assert plan.lost_revokes(fork_choice_with(logs)) == []
 
 
 def test_a_thiefs_branch_is_kept_only_as_far_as_witnesses_are_bound() -> None:
@@ -60,6 +60,6 @@ def test_an_invented_pin_is_cut_off_unless_it_is_certified() -> None:
     log.take(log.leaf(log.entry([log.adopt(cards=log.pins() | {"sport": (9, bytes(32))})], by="system")))
     work(log)
     end = head_of(log.state)
-    assert before_unknown_pins(end, standing_with([log], [before]), cards) == before
-    assert before_unknown_pins(end, standing_with([log], [end]), cards) == end
-    assert not keeps_final(before, standing_with([log], [end]))
+    assert before_unknown_pins(end, fork_choice_with([log], [before]), cards) == before
+    assert before_unknown_pins(end, fork_choice_with([log], [end]), cards) == end
+    assert not keeps_final(before, fork_choice_with([log], [end]))

@@ -9,9 +9,9 @@ import pytest
 
 from ledger.errors import Malformed, Refused
 from ledger.forks.repair import choose_closes, opening_leaves
-from ledger.governance.events import Reconcile, Revoke
+from ledger.governance.public_records import Reconcile, Revoke
+from ledger.log.chain import open_era
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import open_era
 from ledger.origin import Head, Place
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, root_of
 from tests.support.attacks import Attack, collector

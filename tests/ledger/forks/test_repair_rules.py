@@ -20,10 +20,10 @@ from ledger.forks.repair import (
     choose_lists,
     late_entries,
 )
-from ledger.governance.events import HEADS_MAX, Reconcile, Revoke
+from ledger.governance.public_records import HEADS_MAX, Reconcile, Revoke
 from ledger.governance.roster import LogEnd
+from ledger.log.chain import head_of, reconcile_of
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import head_of, reconcile_of
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.tiles import ENTRY_BYTES_MAX
@@ -36,11 +36,11 @@ from tests.support.forked_logs import (
     cut,
     dishonest,
     era_after,
+    fork_choice_with,
     forked,
     nothing,
     plan_for,
     reopened,
-    standing_with,
     work,
 )
 from tests.support.memory_ledger import HOUR, Log, World, seed
@@ -277,7 +277,7 @@ def test_a_branch_is_open_then_closed_or_late_then_its_entries_are_late_until_ap
     named = branches.cut(opening_of(new).closes)
 
     def word(log: Log, certified: list[Head]) -> str:
-        return standing_with([kept, closed, hidden, new], certified).status_of(MemoryBranch(log), named)
+        return fork_choice_with([kept, closed, hidden, new], certified).status_of(MemoryBranch(log), named)
 
     assert [word(log, []) for log in (kept, closed, hidden, new)] == ["part", "open", "open", "part"]
     assert [word(log, heads(new)) for log in (kept, closed, hidden, new)] == [

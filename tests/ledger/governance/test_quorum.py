@@ -17,8 +17,8 @@ from ledger.origin import Place
 from ledger.tlog.note import Note, parse_note
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report
-from pledger.dossier import archive
-from pledger.dossier.sources import open_path
+from pledger.audit import archive
+from pledger.audit.sources import open_path
 from tests.simulator.remembered import worked_out_once
 from tests.support.both_verifiers import agreed
 from tests.support.forked_logs import cut

@@ -11,14 +11,14 @@ from click.testing import CliRunner
 
 from cli.main import pledger
 from ledger import codec
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.proof import format_proof, parse_proof
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report
-from pledger.dossier import archive
+from pledger.audit import archive
 from tests.support import forked_logs
 from tests.support.ledger_files import certified, codes, tree
 from tests.support.ledger_files import pinned as pinned_branches

@@ -56,7 +56,7 @@ def ask(world: World, parent: str, action: str, arguments: dict[str, Any]) -> Wo
     asked = asked_by(key(node.family.keys[parent][-1]), action, arguments, TODAY.isoformat())
     if node.is_waiting and not rights.is_restrictive(asked, portfolio_records(node.family.portfolio)):
         return None
-    own = {act.hash for act in node.family.standing(parent, "request")}
+    own = {act.hash for act in node.family.fork_choice(parent, "request")}
     if action == "erase" and own & node.suspended:
         return world._replace(node=node._replace(suspended=node.suspended - own))
     after = family_model.ask(node.family, parent, action, arguments)
@@ -73,7 +73,7 @@ def moves(world: World, fixes: Fixes) -> Iterator[tuple[str, World]]:
     for parent in (MOTHER, FATHER):
         if after := ask(world, parent, "erase", ERASE):
             yield f"{parent} asks to erase", after._replace(wants_erasure=world.wants_erasure | {parent})
-        for act in world.node.family.standing(parent, "request"):
+        for act in world.node.family.fork_choice(parent, "request"):
             if after := ask(world, parent, "withdraw", {"record": act.hash}):
                 yield f"{parent} undoes", after._replace(wants_erasure=world.wants_erasure - {parent})
     yield "a court bars the father", world._replace(node=bar_father(world.node), is_father_barred=True)

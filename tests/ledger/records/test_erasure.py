@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import date
 
-from ledger.records.erasure import Copy, ErasureProof, Knowledge, StaffRight, proven_records
+from ledger.records.erasure import Copy, ErasureProof, KnownPortfolio, StaffRight, proven_records
 from ledger.records.record import Record
 from ledger.records.requests import Envelope
 from tests.support.memory_ledger import asked_by, family, key, record
@@ -29,7 +29,7 @@ def destroyed(
         grants=(),
     )
     copies = [Copy(record=one, author=key("clerk").public_key, signed_ms=0) for one in held]
-    known = Knowledge(ledger_id=bytes(32), agency="district", record_schema=RECORD_SCHEMA, copies=copies)
+    known = KnownPortfolio(ledger_id=bytes(32), agency="district", record_schema=RECORD_SCHEMA, copies=copies)
     return proven_records(proof, RIGHTS, known, date(2026, 10, 1))
 
 

@@ -33,7 +33,7 @@ def test_both_parents_together_have_the_mark_destroyed() -> None:
     """Rules that refuse everything would pass the search too."""
 
     def agreed(state: FamilyState) -> Iterator[str]:
-        if is_destroyed(state) and state.standing("mother", "request"):
+        if is_destroyed(state) and state.fork_choice("mother", "request"):
             yield "destroyed"
 
     history = {"mother chooses digits", "mother asks to erase", "father asks to erase"}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ledger.governance.events import scope_commitment
+from ledger.governance.public_records import scope_commitment
 from ledger.records.proven_grants import proven_registrars, rights_among
 from tests.support.memory_ledger import World
 

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from ledger import codec
 from ledger.entry import DOMAIN, Entry, parse_header
+from ledger.log.chain import ChainState, extend
 from ledger.log.leaf import make_leaf
-from ledger.log.state import ChainState, extend
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify import agency, entry_index

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ledger.governance.events import CARDS_MAX
+from ledger.governance.public_records import CARDS_MAX
 from tests.support import hostile_trees
 from tests.support.attacks import covers
 from tests.support.both_verifiers import agreed

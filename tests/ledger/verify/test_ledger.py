@@ -19,7 +19,7 @@ import pytest
 
 from ledger.crypto import verify_many
 from ledger.errors import Malformed, MissingData
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.governance.roster import LogEnd
 from ledger.origin import Head, Place
 from ledger.tlog import note
@@ -627,7 +627,7 @@ def test_a_log_that_goes_on_beyond_its_end_is_named() -> None:
         files = world.tree() | {"roster/2.json": second.raw, "roster/2.note": note}
         report = verify(MemorySource(files), world.ledger_id)
         assert report.verdict == expected
-        ended = "test/sport/1: the roster ends this log, so entries from index 1 onwards are not part of it"
+        ended = "the roster ends this log, so entries from sport/1/1 onwards are not part of it"
         assert ended in report.warnings
 
 

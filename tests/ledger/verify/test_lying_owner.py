@@ -9,17 +9,17 @@ import pytest
 
 from ledger.forks.branches import START
 from ledger.forks.evidence import prove_openings
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.governance.roster import LogEnd
+from ledger.log.chain import head_of
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import head_of
 from ledger.origin import Head, Origin, Place
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import encode_bundle
+from ledger.verify.earlier_copy import compare_with_earlier, states_of
 from ledger.verify.ledger import audit, verify
 from ledger.verify.report import Level, Report
-from ledger.verify.since import compare_with_earlier, states_of
-from pledger.dossier.sources import branches_in
+from pledger.audit.sources import branches_in
 from tests.support.both_verifiers import judge
 from tests.support.forked_logs import (
     cut,
@@ -76,7 +76,7 @@ def test_the_founder_cannot_go_back_to_the_first_roster() -> None:
     files = tree(log, eras=(without_the_clerk(log, adopt=log.state.authority.adopts[0].adopt),))
     assert headline(files, log) == "forked"
     [own, *_] = audit(MemorySource(files), log.world.ledger_id).agencies
-    assert own.standing.end == head_of(log.state)
+    assert own.fork_choice.end == head_of(log.state)
     del files["log/district/1/checkpoint.certified"]
     assert headline(files, log) == "forked"
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from ledger.tlog.tiles import encode_bundle
+from ledger.verify.earlier_copy import compare_with_earlier, states_of
 from ledger.verify.ledger import audit, verify
-from ledger.verify.since import compare_with_earlier, states_of
 from tests.support.attacks import covers
 from tests.support.both_verifiers import agreed, codes
 from tests.support.forked_logs import forked, reopened

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from ledger.entry import Entry
-from ledger.governance.events import format_governance
+from ledger.governance.public_records import format_governance
 from ledger.governance.quorum import format_card_entries
 from node.admin.folder.cards import CardChanges, next_card
 from node.service.health import HealthFinding, status_findings

@@ -11,10 +11,10 @@ import pytest
 from ledger.crypto import SigningKey
 from ledger.errors import StoreError
 from ledger.governance.roster import LogEnd
-from ledger.log.state import head_of
+from ledger.log.chain import head_of
 from node.partners import change_log, segments
 from node.partners.segments import FOLDER_NAME
-from node.service.folder import ERASURES_FILE, NODE_KEY_FILE
+from node.service.file_inventory import ERASURES_FILE, NODE_KEY_FILE
 from node.service.node import Node
 from pledger.protocol.environment import HOUR_MS
 from tests.support.going_back import DatabaseCopy
@@ -23,8 +23,6 @@ from tests.support.replicating import PARTNERS, Replicating, replicating
 from tests.support.roster_versions import later_roster, sign
 from tests.support.school import ANNA
 from tests.support.virtual_network import net_of
-
-pytestmark = pytest.mark.slow
 
 
 def capturing_triggers(node: Node) -> list[str]:
@@ -80,6 +78,7 @@ def test_a_partner_can_read_nothing_and_finds_no_search_tag(three: Replicating) 
     assert [secret for secret in secrets if secret in held] == []
 
 
+@pytest.mark.slow
 def test_visits_cause_no_segment_and_travel_with_the_heartbeat(three: Replicating) -> None:
     link = three.new_link()
     three.settle()
@@ -92,6 +91,7 @@ def test_visits_cause_no_segment_and_travel_with_the_heartbeat(three: Replicatin
     assert "link" in {change.table for change in changes}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["stop", "abandon"])
 def test_a_restart_continues_the_generation(on_each_database: Replicating, end: str) -> None:
     three = on_each_database
@@ -105,6 +105,7 @@ def test_a_restart_continues_the_generation(on_each_database: Replicating, end: 
     assert three.folder("sport").generations() == [before.generation]
 
 
+@pytest.mark.slow
 def test_a_long_backlog_takes_several_batches_and_counts_only_when_all_are_there(
     on_each_database: Replicating, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -209,6 +210,7 @@ GAPS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("gap", GAPS)
 def test_a_new_snapshot_begins_by_itself(on_each_database: Replicating, gap: Callable[..., None]) -> None:
     three = on_each_database
@@ -224,6 +226,7 @@ def test_a_new_snapshot_begins_by_itself(on_each_database: Replicating, gap: Cal
         three.check_replicas()
 
 
+@pytest.mark.slow
 def test_a_new_generation_is_the_newest_even_if_the_clock_was_put_back(three: Replicating) -> None:
     change_log = three.node.change_log
     change_log.write_if_due(three.newest.time_ms + HOUR_MS // 2)
@@ -244,6 +247,7 @@ def test_an_erasure_is_replicated_and_leaves_no_search_tag_at_the_node(three: Re
     assert b"".join(parts) == (three.agency.directory / ERASURES_FILE).read_bytes()
 
 
+@pytest.mark.slow
 def test_a_damaged_key_file_does_not_displace_its_last_good_copy(three: Replicating) -> None:
     path = three.agency.directory / NODE_KEY_FILE
     sound = path.read_bytes()
@@ -266,6 +270,7 @@ def test_an_agency_that_is_alone_captures_and_stores_nothing(tmp_path: Path) -> 
     assert not (tmp_path / "district" / "data" / FOLDER_NAME).exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("vote", ["leaves", "new root key"])
 def test_after_a_vote_that_ends_its_log_a_node_sends_nothing(tmp_path: Path, vote: str) -> None:
     """The other agencies could otherwise vote in a root key of their own, and get a snapshot for it."""
@@ -283,6 +288,7 @@ def test_after_a_vote_that_ends_its_log_a_node_sends_nothing(tmp_path: Path, vot
         assert capturing_triggers(three.node) == [] and three.folder("district").generations() == []
 
 
+@pytest.mark.slow
 def test_a_new_roster_brings_a_new_partner_the_whole_generation(tmp_path: Path) -> None:
     with replicating(tmp_path, None, "youth") as three:
         three.settle("sport", "youth")

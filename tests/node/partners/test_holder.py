@@ -25,8 +25,6 @@ from tests.support.memory_ledger import key
 from tests.support.operator_commands import files_in
 from tests.support.replicating import PARTNERS, Replicating
 
-pytestmark = pytest.mark.slow
-
 
 def signed(three: Replicating, path: str, body: bytes, by: str) -> Request:
     return authenticated(
@@ -95,7 +93,9 @@ def test_a_sender_cannot_begin_generations_without_end(three: Replicating) -> No
     assert three.folder("sport").numbers(head.generation)[-1] == three.newest.number
 
 
-@pytest.mark.parametrize("bound", ["the last gigabyte", "half of the free space"])
+@pytest.mark.parametrize(
+    "bound", ["the last gigabyte", pytest.param("half of the free space", marks=pytest.mark.slow)]
+)
 def test_a_sender_cannot_fill_the_disk(
     three: Replicating, monkeypatch: pytest.MonkeyPatch, bound: str
 ) -> None:
@@ -146,6 +146,7 @@ def test_a_request_with_the_root_key_cannot_be_replayed(three: Replicating) -> N
     assert [answer.is_success for answer in answers] == [True, False]
 
 
+@pytest.mark.slow
 def test_a_generation_goes_30_days_after_it_began_and_the_last_one_after_90(three: Replicating) -> None:
     """Sport gets the first generation when it is 13 days old, and must not keep it longer for that."""
     everybody = ("district", *PARTNERS)
@@ -165,6 +166,7 @@ def test_a_generation_goes_30_days_after_it_began_and_the_last_one_after_90(thre
     assert three.folder("sport").generations() == three.folder("centre").generations() == []
 
 
+@pytest.mark.slow
 def test_nothing_expires_under_a_running_restore(three: Replicating) -> None:
     three.days_later(90 - 2.1 / 24, *PARTNERS)
     assert post(three, messages.LIST_PATH, by="district root").is_success

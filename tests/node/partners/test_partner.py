@@ -22,8 +22,6 @@ from tests.support.remedies import ending
 from tests.support.replicating import Replicating
 from tests.support.virtual_network import Lie
 
-pytestmark = pytest.mark.slow
-
 
 def findings(three: Replicating) -> list[str]:
     status = status_of(three.node, three.peer.now_ms() // HOUR_MS)
@@ -57,9 +55,12 @@ LIES = {
     "cuts": changing_pages(lambda page: [segment[:-1] for segment in page]),
     "reorders": changing_pages(lambda page: [*page[1:], b""]),
 }
+MAIN_LIES = ("stores nothing", "cuts")
 
 
-@pytest.mark.parametrize("lie", LIES)
+@pytest.mark.parametrize(
+    "lie", [lie if lie in MAIN_LIES else pytest.param(lie, marks=pytest.mark.slow) for lie in LIES]
+)
 def test_a_partner_that_lies_is_named_and_forces_no_snapshot(three: Replicating, lie: str) -> None:
     first = three.newest.generation
     three.net.lies["sport"] = LIES[lie]
@@ -73,7 +74,10 @@ def test_a_partner_that_lies_is_named_and_forces_no_snapshot(three: Replicating,
     assert three.peer.asked.count(("sport", PUSH_PATH)) == 0
 
 
-@pytest.mark.parametrize("harm", ["folder", "first", "last"])
+@pytest.mark.parametrize(
+    "harm",
+    ["folder", pytest.param("first", marks=pytest.mark.slow), pytest.param("last", marks=pytest.mark.slow)],
+)
 def test_a_partner_that_has_lost_or_damaged_segments_gets_them_again(three: Replicating, harm: str) -> None:
     first = three.newest.generation
     folder = three.folder("sport")
@@ -93,6 +97,7 @@ def test_a_partner_that_has_lost_or_damaged_segments_gets_them_again(three: Repl
     assert folder.generations() == [first]
 
 
+@pytest.mark.slow
 def test_a_silent_partner_shows_as_behind_and_is_a_problem_after_ten_minutes(three: Replicating) -> None:
     assert (three.report("sport").behind_s, three.report("sport").has_replica) == (0, True)
     three.net.stop("sport")
@@ -110,6 +115,7 @@ def test_a_silent_partner_shows_as_behind_and_is_a_problem_after_ten_minutes(thr
     three.check_replicas()
 
 
+@pytest.mark.slow
 def test_a_partner_with_an_earlier_release_is_named(three: Replicating) -> None:
     three.net.lies["sport"] = lambda request, honest: (
         nothing_at(request.path) if request.path.startswith("/v1/replica/") else honest
@@ -118,6 +124,7 @@ def test_a_partner_with_an_earlier_release_is_named(three: Replicating) -> None:
     assert findings(three) == ["sport: it runs an earlier release of pledger, which stores no replicas"]
 
 
+@pytest.mark.slow
 def test_a_partner_that_has_replication_off_is_named_until_it_switches_it_on(three: Replicating) -> None:
     three.set_replication("sport", is_on=False)
     three.append()

@@ -28,8 +28,6 @@ from tests.support.forking_nodes import (
 from tests.support.memory_ledger import key
 from tests.support.virtual_network import Net, net_of
 
-pytestmark = pytest.mark.slow
-
 FOUR = (OWNER, "centre", "sport", "youth")
 
 
@@ -73,6 +71,7 @@ def test_closing_a_side_branch_is_a_loss_although_the_log_has_its_entries(tmp_pa
         assert losses(net) == [*before, "repair"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_resent", [False, True])
 def test_closing_a_copys_entry_on_the_main_branch_is_a_loss(tmp_path: Path, is_resent: bool) -> None:
     """The restored node wrote nothing more in the old era, so the copy's entry makes no fork."""

@@ -14,14 +14,14 @@ from ledger.crypto import SigningKey
 from ledger.entry import Entry, sign_public
 from ledger.forks import repair as repair_rules
 from ledger.forks.evidence import parse_evidence, prove_notes
-from ledger.governance.events import Card, Governance, Reconcile, format_governance, parse_governance
-from ledger.log.state import head_of
+from ledger.governance.public_records import Card, Governance, Reconcile, format_governance, parse_governance
+from ledger.log.chain import head_of
 from ledger.origin import Head
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, root_of
 from node.directory.opening_file import load_opening, save_era_opening, save_opening
-from node.reconcile import repair
-from node.replicas.forks import BRANCHES_MAX
+from node.reconcile import new_era
+from node.replicas.fork_detection import BRANCHES_MAX
 from tests.support.forking_nodes import (
     FIRST,
     OWNER,
@@ -49,21 +49,19 @@ from tests.support.forking_nodes import (
 from tests.support.memory_ledger import DAY, HOUR, key, seed
 from tests.support.virtual_network import Net
 
-pytestmark = pytest.mark.slow
-
 ROOT = SigningKey(seed(f"{OWNER} root"))
 LOG_KEY = key(f"{OWNER} log")
 
 
-def draft(planned_era: repair.PlannedEra, change: Callable[[Governance], Governance]) -> bytes:
+def draft(planned_era: new_era.PlannedEra, change: Callable[[Governance], Governance]) -> bytes:
     """Return the draft for the root key, with ``change`` applied to each record."""
-    value = codec.decode(repair.format_draft(planned_era), bytes_max=2**20)
+    value = codec.decode(new_era.format_draft(planned_era), bytes_max=2**20)
     assert isinstance(value, list)
     value[4] = [format_governance(change(parse_governance(body))) for body in value[4]]
     return codec.encode(value)
 
 
-def dropping(planned_era: repair.PlannedEra) -> Entry:
+def dropping(planned_era: new_era.PlannedEra) -> Entry:
     """Return an opening that leaves the last entry of the closed branch out of both lists."""
     moved = [leaf_hash(leaf.header.entry_id) for leaf in planned_era.plan.lists.moved[:-1]]
 
@@ -71,15 +69,15 @@ def dropping(planned_era: repair.PlannedEra) -> Entry:
         is_reconcile = isinstance(body, Reconcile)
         return replace(body, moved=(len(moved), root_of(moved))) if is_reconcile else body  # type: ignore[call-arg]
 
-    return repair.sign_draft(draft(planned_era, change), ROOT)
+    return new_era.sign_draft(draft(planned_era, change), ROOT)
 
 
-def by_a_stolen_log_key(planned_era: repair.PlannedEra) -> Entry:
+def by_a_stolen_log_key(planned_era: new_era.PlannedEra) -> Entry:
     """Sign the opening with the log key instead of the root key."""
-    return repair.sign_draft(repair.format_draft(planned_era), LOG_KEY)
+    return new_era.sign_draft(new_era.format_draft(planned_era), LOG_KEY)
 
 
-def closing_what_nobody_has(planned_era: repair.PlannedEra) -> Entry:
+def closing_what_nobody_has(planned_era: new_era.PlannedEra) -> Entry:
     """Return an opening that closes a branch that nobody can check."""
     nobody = Head(1, 9, seed("nobody"))
 
@@ -88,20 +86,20 @@ def closing_what_nobody_has(planned_era: repair.PlannedEra) -> Entry:
             return body
         return replace(body, closes=tuple(sorted((*body.closes, nobody), key=lambda head: head.root)))
 
-    return repair.sign_draft(draft(planned_era, change), ROOT)
+    return new_era.sign_draft(draft(planned_era, change), ROOT)
 
 
-def reviving_a_revoked_key(planned_era: repair.PlannedEra) -> Entry:
+def reviving_a_revoked_key(planned_era: new_era.PlannedEra) -> Entry:
     """Return an opening that makes a revoked key a registrar key."""
     thief = key(f"{OWNER} second").public_key
 
     def change(body: Governance) -> Governance:
         return replace(body, registrar_keys=(thief,)) if isinstance(body, Card) else body
 
-    return repair.sign_draft(draft(planned_era, change), ROOT)
+    return new_era.sign_draft(draft(planned_era, change), ROOT)
 
 
-OPENINGS: dict[str, tuple[Callable[[repair.PlannedEra], Entry], str]] = {
+OPENINGS: dict[str, tuple[Callable[[new_era.PlannedEra], Entry], str]] = {
     "drops an entry": (dropping, "reconcile.lists"),
     "signed by a stolen log key": (by_a_stolen_log_key, "author.unknown"),
     "closes a branch nobody has": (closing_what_nobody_has, "missing"),
@@ -175,17 +173,17 @@ def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(net: Net) -> 
     net.blocked.clear()
     net.wait_for(has_heard, 120)
     assert OWNER in cosignature_history.last_cosigned(OWNER)  # of two agencies it could outvote the other
-    facts = repair._facts(cosignature_history, FIRST, HOUR, cosignature_history.logs.standing(OWNER))
+    facts = new_era._facts(cosignature_history, FIRST, HOUR, cosignature_history.logs.fork_choice(OWNER))
     assert set(facts.last_cosigned) == {"centre", "sport"}
 
 
 def force(net: Net, entry: Entry, moved: list[Entry]) -> None:
     """Open an era without the node's check of the lists, as a dishonest operator can."""
-    node, honest = net.peers[OWNER].node, repair.opening_leaves
+    node, honest = net.peers[OWNER].node, new_era.opening_leaves
     with pytest.MonkeyPatch.context() as patch:
-        given = repair.RepairLists(moved=(), rejected=(), authority=node.own.sequencer.state.authority)
+        given = new_era.RepairLists(moved=(), rejected=(), authority=node.own.sequencer.state.authority)
         patch.setattr(repair_rules, "check_lists", lambda *_: ([], given))
-        patch.setattr(repair, "opening_leaves", lambda start, first, _, at: honest(start, first, moved, at))
+        patch.setattr(new_era, "opening_leaves", lambda start, first, _, at: honest(start, first, moved, at))
         node.eras.open_era(entry)
 
 
@@ -256,6 +254,7 @@ def test_a_fork_at_index_0_is_caught(net: Net) -> None:
     assert all(net.peers[name].node.own.waiting is None for name in ("centre", "sport"))
 
 
+@pytest.mark.slow
 def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
     """After the repair the old log key can sign for ever, but each node keeps a bounded amount."""
     fork_by_restoring(net)
@@ -281,12 +280,13 @@ def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
     net.wait_for(lambda: certified(net, SECOND), 240)
 
 
+@pytest.mark.slow
 def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(
     net: Net, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The owner's disk is restored again and again."""
     bound = 3
-    monkeypatch.setattr("node.replicas.forks.BRANCHES_MAX", bound)
+    monkeypatch.setattr("node.replicas.fork_detection.BRANCHES_MAX", bound)
     begin(net)
     stop_and_back_up(net)
     for number in range(bound + 2):

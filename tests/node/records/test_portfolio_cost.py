@@ -13,7 +13,7 @@ import pytest
 
 from node.api import routes
 from node.records.access import organisations
-from node.turns import finish
+from node.scheduler import finish
 from pledger.protocol.messages import Request, Response
 from tests.support.agencies import CLUB, mark
 from tests.support.eras import Era
@@ -83,7 +83,7 @@ def test_the_work_grows_with_the_portfolio_and_not_with_its_square(
 
     growth = steep(task, 8)
     # A proof hashes the other records of its entry, at most 4,096. Layers are merged now and then.
-    uneven = ("ledger/tlog/merkle.py", "ledger/persistent.py")
+    uneven = ("ledger/tlog/merkle.py", "ledger/immutable.py")
     assert {name: factor for name, factor in growth.items() if not name.startswith(uneven)} == {}
 
 

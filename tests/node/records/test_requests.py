@@ -24,6 +24,7 @@ from pledger.protocol.signed_request import (
     ask_newest,
     ask_news,
     ask_read,
+    ask_staff,
     format_request,
 )
 from tests.support.agencies import Nodes, found_agencies, mark, records_of
@@ -322,10 +323,10 @@ def test_an_answer_is_opened_by_the_asker_only(local: LocalAgency) -> None:
     assert b"math" not in answer.body and ANNA[2].shown_part not in answer.body
     with pytest.raises(VerificationError):
         crypto.open_sealed(
-            crypto.Sealed.ANSWER, crypto.sealing_seed_of(local.person("coach").signer), answer.body
+            crypto.SealPurpose.ANSWER, crypto.sealing_seed_of(local.person("coach").signer), answer.body
         )
     assert ANNA[2].shown_part in crypto.open_sealed(
-        crypto.Sealed.ANSWER, crypto.sealing_seed_of(person.signer), answer.body
+        crypto.SealPurpose.ANSWER, crypto.sealing_seed_of(person.signer), answer.body
     )
 
 
@@ -341,7 +342,7 @@ def test_an_answer_forged_by_somebody_in_between_is_not_believed(local: LocalAge
     person = local.person()
     for forged in ({"verdicts": [["recorded", None, None, None]]}, {"parts": [b"", b""]}):
         plain = codec.encode([1, seed("a guess"), forged, b""])
-        body = crypto.seal(crypto.Sealed.ANSWER, crypto.sealing_key_of(person.signer.public_key), plain)
+        body = crypto.seal(crypto.SealPurpose.ANSWER, crypto.sealing_key_of(person.signer.public_key), plain)
         procedure = ask_check([mark("anna", "physics")], person.asker())
         next(procedure)
         with pytest.raises(VerificationError, match="another request"):
@@ -352,11 +353,11 @@ def test_an_honest_answer_with_another_record_is_not_believed(local: LocalAgency
     person = local.person()
     procedure = ask_read(ANNA[2].hash, person.asker())
     request = next(procedure)
-    opened = crypto.open_sealed(crypto.Sealed.REQUEST, seed("district sealing"), request.body)
+    opened = crypto.open_sealed(crypto.SealPurpose.REQUEST, seed("district sealing"), request.body)
     plain = codec.encode(
         [1, parse_request(opened).id, {"parts": [ANNA[1].owner_part, ANNA[1].shown_part]}, b""]
     )
-    body = crypto.seal(crypto.Sealed.ANSWER, crypto.sealing_key_of(person.signer.public_key), plain)
+    body = crypto.seal(crypto.SealPurpose.ANSWER, crypto.sealing_key_of(person.signer.public_key), plain)
     with pytest.raises(VerificationError, match="a different record"):
         procedure.send(Response(status=200, body=body))
 
@@ -366,7 +367,7 @@ def test_garbage_is_a_client_error_and_writes_nothing(local: LocalAgency) -> Non
     data = format_request(person.sign(Read(record=ANNA[2].hash)))
     answers = [person.post(data[:length]) for length in range(0, len(data), 7)]
     answers += [answer_request(local.node.records, body, NOW_MS) for body in (b"", data, bytes(100))]
-    elsewhere = crypto.seal(crypto.Sealed.REQUEST, crypto.sealing_public_key(seed("another")), data)
+    elsewhere = crypto.seal(crypto.SealPurpose.REQUEST, crypto.sealing_public_key(seed("another")), data)
     answers.append(answer_request(local.node.records, elsewhere, NOW_MS))
     assert {answer.status for answer in answers} <= {400, 422}
     assert dump(local.agency.log_path) == before
@@ -379,13 +380,29 @@ def test_a_node_whose_clock_stands_behind_its_log_answers_nothing(local: LocalAg
     assert answer.status == 503
 
 
+@pytest.mark.parametrize("action", ["portfolio", "certificate", "confirm", "resent"])
+def test_arguments_of_another_form_are_refused_before_anything_is_written(
+    local: LocalAgency, action: str
+) -> None:
+    person, before = local.person(), local.content()
+    refusal = person.run(ask_staff(action, {"unknown": 1}, person.asker()))
+    assert isinstance(refusal, ProblemDocument) and refusal.code == "node.malformed"
+    assert local.content() == before
+
+
+def test_a_workspace_of_release_0_6_0_may_ask_for_the_reason_of_a_loss(local: LocalAgency) -> None:
+    person = local.person()
+    old, new = (person.run(ask_staff("losses", terms, person.asker())) for terms in ({"with_reason": 1}, {}))
+    assert isinstance(old, dict) and old == new
+
+
 def test_a_malformed_answer_is_told_as_that(local: LocalAgency) -> None:
     """A node of another version causes `Malformed`, and no traceback."""
     person = local.person()
     for plain in (b"\x01", codec.encode([2, bytes(32), {}]), codec.encode("hello")):
         procedure = ask_read(ANNA[2].hash, person.asker())
         next(procedure)
-        body = crypto.seal(crypto.Sealed.ANSWER, crypto.sealing_key_of(person.signer.public_key), plain)
+        body = crypto.seal(crypto.SealPurpose.ANSWER, crypto.sealing_key_of(person.signer.public_key), plain)
         with pytest.raises(LedgerError) as caught:
             procedure.send(Response(status=200, body=body))
         assert isinstance(caught.value, Malformed)

@@ -10,9 +10,9 @@ from collections.abc import Callable
 
 import pytest
 
-from ledger.records.credential import place_of
+from ledger.records.open_badge import place_of
 from ledger.records.record import Record
-from node.turns import finish
+from node.scheduler import finish
 from pledger.protocol.signed_request import Check
 from tests.support.agencies import mark
 from tests.support.eras import Era

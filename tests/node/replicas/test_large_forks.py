@@ -17,8 +17,8 @@ from ledger.log.leaf import make_leaf
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from node.gossip.fork_pulls import ForkPulls
-from node.reconcile import repair
-from node.replicas.forks import BRANCHES_MAX
+from node.reconcile import new_era
+from node.replicas.fork_detection import BRANCHES_MAX
 from node.replicas.replica import pull
 from node.service.node import Node
 from tests.support.agencies import Agency, found_agencies
@@ -82,10 +82,10 @@ def look(node: Node, source: Source) -> bool:
     return asyncio.run(pulls.fetch_branch(OWNER))
 
 
-def planned(node: Node) -> repair.PlannedEra:
+def planned(node: Node) -> new_era.PlannedEra:
     """Return the era that the owner would open, planned from this node's stores."""
-    changes = repair.EraChanges(log_key=key("district log.2").public_key, reason_code="fork")
-    return repair.plan(node.witnessing.cosignature_history, OWNER, HOUR + DEPTH // 100, changes)
+    changes = new_era.EraChanges(log_key=key("district log.2").public_key, reason_code="fork")
+    return new_era.plan(node.witnessing.cosignature_history, OWNER, HOUR + DEPTH // 100, changes)
 
 
 def test_a_deep_fork_costs_a_few_tiles_and_one_bundle(sport: tuple[Agency, Node]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ledger.governance.events import format_governance
+from ledger.governance.public_records import format_governance
 from ledger.governance.quorum import parse_card_entries
 from node.replicas.replica import PulledLeaves
 from pledger.protocol.submission import Submission

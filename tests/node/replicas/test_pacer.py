@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.governance.events import format_governance
+from ledger.governance.public_records import format_governance
 from ledger.origin import Place
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from node.service.service import HAND_OVER_S

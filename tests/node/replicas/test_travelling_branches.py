@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 
 from ledger.errors import Conflict, VerificationError
-from ledger.governance.events import Revoke, card_in
+from ledger.governance.public_records import Revoke, card_in
+from ledger.log.chain import head_of
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import head_of
 from ledger.origin import Place
 from node.gossip.fork_pulls import ForkPulls
-from node.reconcile import repair
-from node.replicas.forks import BRANCHES_MAX
+from node.reconcile import new_era
+from node.replicas.fork_detection import BRANCHES_MAX
 from node.replicas.pushed_branches import format_part, store_part
 from tests.support.forked_logs import cut, replace_root, work
 from tests.support.forking_nodes import (
@@ -111,7 +111,7 @@ def test_only_the_owners_node_pushes_and_only_signed_leaves_of_a_proven_fork(net
 def test_junk_leaves_room_for_one_main_branch_of_each_peer(
     net: Net, limit: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(f"node.replicas.forks.{limit}", 1)
+    monkeypatch.setattr(f"node.replicas.fork_detection.{limit}", 1)
     begin_apart(net)
     show(net, OWNER, stolen(net, 1), "thief")  # the room is now full
     taken = []
@@ -187,6 +187,6 @@ def test_the_grants_on_a_thiefs_cosigned_branch_become_void(net: Net) -> None:
 
 def test_a_node_opens_no_era_that_drops_a_certified_entry(net: Net) -> None:
     begin(net)
-    draft = repair.format_draft(plan(net, keep=head_of(stolen(net).state)))
+    draft = new_era.format_draft(plan(net, keep=head_of(stolen(net).state)))
     with pytest.raises(Conflict, match="leaves out certified"):
-        net.peers[OWNER].node.eras.open_era(repair.sign_draft(draft, key(f"{OWNER} root")))
+        net.peers[OWNER].node.eras.open_era(new_era.sign_draft(draft, key(f"{OWNER} root")))

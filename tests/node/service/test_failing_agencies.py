@@ -36,10 +36,10 @@ def failing(net: Net, hours_later: int = 0) -> tuple[dict[str, str], int]:
     peer.clock_off_s += hours_later * 3600
     status = status_of(peer.node, peer.now_ms() // 3_600_000)
     page = net.run(peer.service.answer(Request(method="GET", path="/status/en"))).body.decode().lower()
-    found = status["quorum"]["failing"]
+    found = status.quorum.failing
     assert ("agencies" in [finding.state for finding in status_findings(status)]) == bool(found)
-    assert all(agency["text"].lower() in page for agency in found)
-    return {agency["agency"]: agency["kind"] for agency in found}, status["quorum"]["may_fail"]
+    assert all(agency.text.lower() in page for agency in found)
+    return {agency.agency: agency.kind for agency in found}, status.quorum.may_fail
 
 
 def test_a_short_silence_is_no_warning_and_a_long_one_is(net: Net) -> None:

@@ -18,8 +18,7 @@ from node.api.listen_address import url_of
 from node.directory.config import Config, load_config
 from node.service.process import open_machine
 from pledger.client.http_client import HttpClient
-from pledger.protocol.messages import Request, Response, Unreachable
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import Request, Response, Unreachable, fetch_json
 from tests.support.agencies import found_agencies
 
 PUBLIC = "https://school.example"

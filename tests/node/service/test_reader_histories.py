@@ -18,7 +18,7 @@ import pytest
 
 from ledger.origin import Place
 from node.directory.banned_keys import ban_keys
-from node.service.folder import NODE_KEY_FILE
+from node.service.file_inventory import NODE_KEY_FILE
 from node.service.reader import ReaderNode
 from pledger.base.keyfile import read_key_file
 from pledger.protocol.messages import ProblemAnswer

@@ -39,6 +39,7 @@ def test_from_the_refusal_on_sqlite_to_a_healthy_reader(
         reader = nodes.start(agency, "--reader", str(port))
     assert "healthy reader" in say("node", "doctor", "--url", url)
     assert "answering" in say("node", "doctor", "--status", "--url", url)
+    assert "only a reader" in say("repair", "show", "--url", url, code=2)
 
     with HttpClient(url) as client:
         passed_on = client.run(send("POST", "/v1/requests", b"junk"))

@@ -12,7 +12,7 @@ import pytest
 from ledger.errors import Malformed, StoreError
 from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from node.directory.ballot import Ballot, save_ballot
-from node.records.store.records import BodyStore
+from node.records.store.bodies import BodyStore
 from node.service.metrics import METRICS_PATH
 from node.service.service import CHECK_S
 from node.witness.witness import ADD_CHECKPOINT_PATH
@@ -99,7 +99,7 @@ def test_the_loop_of_commits_outlives_an_exception(unforeseen: Counts, district:
         "node.records.intake.admission.Admission.prefetch",
         "node.own_log.sequencer.append",
         "node.records.intake.admission.Admission.admit",
-        "node.records.store.records.BodyStore.put",
+        "node.records.store.bodies.BodyStore.put",
     ],
 )
 def test_an_exception_fails_only_one_submission_of_a_commit(

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from ledger.forks.reasons import REASON_TEXTS
-from ledger.governance import events
+from ledger.governance import public_records
 from node.service.status import status_of
 from node.service.status_page import StatusPage, page_health
-from pledger.look.fork_drawing import fork_lines
-from pledger.look.style import source_hash
 from pledger.protocol.messages import Request
+from pledger.theme.fork_drawing import fork_lines
+from pledger.theme.style import source_hash
 from tests.support.forking_nodes import FIRST, OWNER, SECOND, certified, enrol, fork_by_restoring, mend
 from tests.support.virtual_network import Net, Peer, net_of
 
@@ -102,7 +102,7 @@ def test_entries_without_a_quorum_are_not_called_certified(tmp_path: Path) -> No
 
 
 def test_each_reason_for_a_repair_has_words() -> None:
-    assert REASON_TEXTS.keys() == set(events.REASONS)
+    assert REASON_TEXTS.keys() == set(public_records.REASONS)
 
 
 def test_a_fork_is_shown_to_everybody_with_its_evidence(tmp_path: Path) -> None:
@@ -125,15 +125,17 @@ def test_a_repair_is_drawn_as_planned_and_then_as_published(tmp_path: Path) -> N
         fork_by_restoring(net)
         assert 'class="fork"' not in look(net.peers["sport"])[1]
         plan = "\n".join(fork_lines(mend(net).graph, "en"))
-        assert "would be closed" in plan and re.search("o<--' +moved: 2 entries +era 2, #1-2, planned", plan)
+        assert "would be closed" in plan and re.search(
+            "o<--' +moved: 2 entries +district/2/1-2, planned", plan
+        )
         net.wait_for(lambda: certified(net, SECOND), 120)
         for peer in net.peers.values():
             text, _ = look(peer)
-            assert "moved: 2 entries; era 2, #1-2, certified" in text and "closed by a repair" in text
+            assert "moved: 2 entries; district/2/1-2, certified" in text and "closed by a repair" in text
         enrol(net, [200, 201])
         owner = net.peers[OWNER]
         last = owner.node.own.sequencer.state.size - 1
-        newest = rf"эпоха 2, №(\d+-)?{last},"
+        newest = rf"district/2/(\d+-)?{last},"
         assert not re.search(newest, look(owner, "/status/ru")[0])
         net.wait(10)
         assert re.search(newest, look(owner, "/status/ru")[0])

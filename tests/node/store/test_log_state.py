@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from ledger.governance.events import Erasure, Revoke
+from ledger.governance.public_records import Erasure, Revoke
+from ledger.log.chain import head_of
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import head_of
 from ledger.tlog.merkle import leaf_hash
-from node.replicas.forks import Forks
+from node.replicas.fork_detection import Forks
 from node.replicas.replica import ERAS_MAX, ReplicaIndex
 from node.service.upgrade import SCHEMAS
 from node.store.log_state import StoredLogs

@@ -148,7 +148,7 @@ def test_a_damaged_file_is_named_as_damaged(database: SqliteDatabase) -> None:
     data[8192:] = b"\xa5" * (len(data) - 8192)
     database.path.write_bytes(data)
     with (
-        pytest.raises(StoreError, match="damaged: stop the node"),
+        pytest.raises(StoreError, match="damaged: keep it as it is"),
         SqliteDatabase(database.path, [NOTES]) as again,
     ):
         texts(again)
@@ -247,5 +247,5 @@ def test_batches_cover_all_values_once() -> None:
     values = list(range(1201))
     parts = list(batches(values))
     assert [value for _, part in parts for value in part] == values
-    assert all(marks.count("?") == len(part) <= 500 for marks, part in parts)
+    assert all(placeholders.count("?") == len(part) <= 500 for placeholders, part in parts)
     assert list(batches([])) == []

@@ -37,6 +37,6 @@ def test_a_foreseen_error_and_an_interruption_pass(error: BaseException) -> None
 def test_a_command_that_fails_gives_no_verdict(
     unforeseen: dict[Work, int], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    break_function(monkeypatch, "pledger.dossier.sources.DirectorySource.read")
+    break_function(monkeypatch, "pledger.audit.sources.DirectorySource.read")
     answer = ask("verify", tmp_path, "--ledger", "00" * 32, code=7)
     assert (answer["error"], answer["exit_code"], unforeseen["other"]) == ("Unforeseen", 7, 1)

@@ -47,16 +47,19 @@ def test_a_refusal_to_replace_a_file_is_final(tmp_path: Path, monkeypatch: pytes
     [
         ("dossier.zip", "dossier.zip"),
         (r"C:\Users\Анна\dossier.zip", r"C:\Users\Анна\dossier.zip"),
-        (r"C:\Мои документы\a.zip", r"'C:\Мои документы\a.zip'"),
+        (r"C:\Мои документы\a.zip", r'"C:\Мои документы\a.zip"'),
         ("place=$(del *); x & y", "'place=$(del *); x & y'"),
-        ("a'; del *", "'a''; del *'"),
-        ("a’; del *", "'a’’; del *'"),
-        ("1,2", "'1,2'"),
-        ("", "''"),
+        ("$a'; del *", "'$a''; del *'"),
+        ("$a’; del *", "'$a’’; del *'"),
+        ("1,2", '"1,2"'),
+        ("pupil:1!2=O'Neil & son", '"pupil:1!2=O\'Neil & son"'),
+        ('say "no"', """'say "no"'"""),
+        ("a`n", "'a`n'"),
+        ("", '""'),
     ],
 )
 @pytest.mark.usefixtures("on_windows")
-def test_what_is_to_be_typed_is_quoted_for_powershell(word: str, quoted: str) -> None:
+def test_what_is_to_be_typed_is_quoted_for_cmd_and_powershell(word: str, quoted: str) -> None:
     """No quote that PowerShell knows turns a value into a command. Wine has no PowerShell."""
     assert system.as_typed(["pledger", word]) == f"pledger {quoted}"
 

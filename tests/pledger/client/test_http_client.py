@@ -11,8 +11,7 @@ from pathlib import Path
 import pytest
 
 from pledger.client.http_client import HttpClient
-from pledger.protocol.messages import Procedure
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import Procedure, fetch_json
 from tests.drill.program import trust_authority
 from tests.support.nginx import new_certificate
 

@@ -10,8 +10,7 @@ import pytest
 
 from pledger.client.http_client import HttpClient
 from pledger.protocol.environment import CancelSwitch
-from pledger.protocol.messages import NoConnection
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import NoConnection, fetch_json
 
 
 def test_a_cut_line_ends_what_waits_and_what_is_asked_later() -> None:

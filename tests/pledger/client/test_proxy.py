@@ -17,8 +17,7 @@ from pledger.client.http_client import HttpClient
 from pledger.client.http_exchange import certificate_end_s
 from pledger.client.networks import is_allowed
 from pledger.client.proxy import choose_proxy
-from pledger.protocol.messages import Unreachable
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import Unreachable, fetch_json
 from tests.drill.program import trust_authority
 from tests.support.agencies import Nodes, wait_for
 from tests.support.clerks import grant

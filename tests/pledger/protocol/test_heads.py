@@ -8,7 +8,7 @@ import pytest
 
 from ledger import codec
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.governance.events import CARDS_MAX
+from ledger.governance.public_records import CARDS_MAX
 from pledger.protocol.heads import (
     DIGESTS_REMEMBERED,
     ROWS_MAX,

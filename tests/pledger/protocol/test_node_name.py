@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import MissingData
-from node.admin.repair.recovery import is_behind_others
+from node.admin.repair.rebuild_log import is_behind_others
 from pledger.protocol.node_name import NAME_HEADER
 from tests.support.agencies import Nodes, wait_for
 from tests.support.clerks import awards, grant

@@ -115,7 +115,8 @@ def test_entities_are_not_expanded() -> None:
     ],
 )
 def test_a_number_is_read_as_its_format_shows_it(number: float, code: str, text: str) -> None:
-    assert shown_number(number, code, FIRST_DAYS[0]) == (text, "")
+    oddity = "rounded" if text in ("81", "2.68", "86%") or code == "[Red]0" else ""
+    assert shown_number(number, code, FIRST_DAYS[0]) == (text, oddity)
 
 
 def test_a_spreadsheet_of_libreoffice_is_read_as_it_is_shown() -> None:

@@ -20,7 +20,7 @@ from ledger.tlog.proof import parse_proof
 from pledger.protocol.messages import Response
 from pledger.protocol.procedures import checkpoint_in
 from pledger.workspace.sync import delivery
-from pledger.workspace.sync.places import prove_place
+from pledger.workspace.sync.receipt_checks import prove_place
 from tests.support.agencies import Nodes, wait_for
 from tests.support.changed_answers import changing_answers, lose
 from tests.support.clerks import MARK_FIELDS, Clerk, awards, grant

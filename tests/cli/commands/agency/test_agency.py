@@ -11,9 +11,9 @@ import pytest
 
 from ledger.verify.ledger import verify
 from node.service.agency_files import card_in_force
+from pledger.audit.sources import HttpSource
 from pledger.base.keyfile import read_key_file
 from pledger.client.http_client import HttpClient
-from pledger.dossier.sources import HttpSource
 from pledger.protocol.messages import ProblemDocument
 from pledger.protocol.procedures import submit
 from pledger.protocol.submission import format_submission
@@ -145,7 +145,9 @@ def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, n
     accept(district, district.grant())
     accept(district, district.enrol("anna"))
     clerk = key("district clerk").public_key.hex()
-    revoke = ("staff", "revoke", clerk, "--suspect-from", "1:2", "--dir", district.directory)
+    foreign = ("staff", "revoke", clerk, "--suspect-from", "sport/1/2", "--dir", district.directory)
+    assert "a place in the log of district" in say(*foreign, code=2)
+    revoke = ("staff", "revoke", clerk, "--suspect-from", "district/1/2", "--dir", district.directory)
     assert ask(*revoke) == ask(*revoke), "typed again, as after a kill"
     refused = answer_to(district, district.enrol("vera"))
     assert isinstance(refused, ProblemDocument) and refused.code == "author.revoked"

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from node.store.sqlite import SqliteDatabase
-from pledger.dossier.sources import DirectorySource
+from pledger.audit.sources import DirectorySource
 from tests.support.agencies import Agency, Nodes, wait_for
 from tests.support.operator_commands import accept, founded, public, say
 from tests.support.rest import at_rest

@@ -49,7 +49,7 @@ def test_a_posted_card_is_reported_until_a_person_confirms_it(tmp_path: Path, no
     nodes.serve(district)
     at_rest(nodes)
     with ending("foreign_card", district) as remedy:
-        assert "stolen" in remedy.text and "number 2, at 1:1" in remedy.text
+        assert "stolen" in remedy.text and "number 2, at district/1/1" in remedy.text
         assert key("thief").public_key.hex() in remedy.text
         remedy.quote("--last-era district=2 ")
         remedy.type("pledger agency confirm")

@@ -78,11 +78,11 @@ def test_on_one_machine_a_clerk_a_second_and_a_third_agency_join(
     join, recovery, admit, accept, run = printed(founder, "agency")
     known |= {
         "CODE": follow(second, join, known, "Sports Council"),
-        "RECOVERY_CODE": follow(second, recovery, known),
+        "SECOND_CODE": follow(second, recovery, known),
     }
     follow(founder, admit, known, "yes")
-    follow(second, accept, known, "yes")
-    assert run == RUN
+    follow(second, accept, known, str(known["SECOND_CODE"]), "yes")
+    assert run == RUN and "or PLEDGER_DIR (for an agency) names" in founder.say("invite")
     start(tmp_path / "sport", nodes)
 
     third, known = NewUser(founder.home), {"NAME": "centre", "FOLDER": "centre"}
@@ -111,12 +111,12 @@ def test_in_a_private_network_a_second_agency_joins_a_server(
     start(here, nodes)
     join, recovery, admit, accept, run = printed(founder, "agency", "--dir", here)
     url = f"http://{private_host}:{second.port}"
-    known = dict[str, object](NAME="sport", FOLDER="sport", URL=url, ROOT_KEY="district.key")
-    known |= {"CODE": follow(second, join, known, ""), "RECOVERY_CODE": follow(outsider, recovery, known)}
+    known = dict[str, object](NAME="sport", URL=url, ROOT_KEY="district.key")
+    known |= {"CODE": follow(second, join, known, ""), "SECOND_CODE": follow(outsider, recovery, known)}
     follow(founder, admit, known, "yes")
-    follow(second, accept, known, "yes")
-    assert run == RUN
-    start(tmp_path / "sport", nodes)
+    follow(second, accept, known, str(known["SECOND_CODE"]), "yes")
+    assert run == "pledger node run"
+    start(second.directory, nodes)
     at_rest(nodes)
     invitation = founder.ask("invite", "--dir", here)["invitation"]
     assert len(outsider.ask("verify", invitation, "--level", "certified")["logs"]) == 2

@@ -9,7 +9,7 @@ from string import ascii_lowercase, digits
 
 import pytest
 
-from ledger.governance.events import encode_governance
+from ledger.governance.public_records import encode_governance
 from ledger.governance.quorum import parse_card_entries
 from ledger.governance.roster import AGENCIES_MAX
 from ledger.origin import witness_key_name
@@ -25,8 +25,8 @@ from node.service.node import Node
 from node.service.status import routes_of
 from node.witness.witness import parse_add_checkpoint
 from pledger.protocol.heads import decode_head_list
-from pledger.protocol.messages import Request
-from pledger.protocol.procedures import fetch_cards, fetch_file, fetch_json
+from pledger.protocol.messages import Request, fetch_json
+from pledger.protocol.procedures import fetch_cards, fetch_file
 from tests.support.agencies import Agency, _write_directory
 from tests.support.local_node import LocalNode
 from tests.support.memory_ledger import HOUR, Log, World

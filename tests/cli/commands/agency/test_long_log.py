@@ -13,7 +13,7 @@ from unittest import mock
 
 import pytest
 
-from ledger.governance.events import Grant, format_governance
+from ledger.governance.public_records import Grant, format_governance
 from ledger.governance.quorum import format_card_entries
 from ledger.log.leaf import make_leaf
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint

@@ -8,6 +8,8 @@ from typing import Any
 
 import pytest
 
+from ledger.errors import Malformed
+from ledger.governance.roster import parse_roster
 from node.service.agency_files import AgencyFiles
 from tests.support.agencies import REPOSITORY, Agency, Nodes, wait_for
 from tests.support.clerks import clerk_of, grant
@@ -108,3 +110,15 @@ def test_a_kind_that_no_access_record_can_name_is_reported_and_mended(
         vote(agency, tmp_path / "next.json")
     wait_for(lambda: adopted_version(agency) == 2, "the node to adopt the roster")
     assert "Open" in clerk.type("portfolio", "7a-01").output
+
+
+def test_voters_read_what_a_decimal_allows_and_that_it_needs_an_upgrade(tmp_path: Path) -> None:
+    agency = old_agency(tmp_path, old_schema())
+    (tmp_path / "kinds.toml").write_text(DIPLOMA + 'points = { label = "Points", range = [1.00, 7.00] }')
+    said = draft(agency, "--record-schema", tmp_path / "kinds.toml")
+    assert "(points, optional): a number from 1.00 to 7.00 in steps of 0.01" in said
+    assert "releases up to 0.6.0 cannot read" in said
+    roster = json.loads((tmp_path / "next.json").read_bytes())
+    assert roster["format"] == 3
+    with pytest.raises(Malformed, match="format 3"):
+        _ = parse_roster(json.dumps(roster | {"format": 2}).encode()).record_schema

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cli.commands.auditor.fork_text import branch_row
-from ledger.governance.events import card_in
+from ledger.governance.public_records import card_in
 from node.admin.folder.cards import read_entry_file
 from pledger.base.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file
 from tests.support.agencies import PASSPHRASE, Nodes
@@ -80,6 +80,19 @@ def test_the_root_key_signs_only_what_was_shown(tmp_path: Path, nodes: Nodes) ->
         assert all(signed.hex() in screen for signed in (*card.signing_keys, card.sealing_key, revoked))
 
 
+def test_a_routine_repair_shows_its_decisions_before_it_signs_but_no_hashes(
+    tmp_path: Path, nodes: Nodes
+) -> None:
+    district = founded(tmp_path)["district"]
+    nodes.serve(district).stop()
+    revoked = key("somebody").public_key.hex()
+    screen = say("repair", "--dir", district.directory, "--reason", "restored", "--revoke", revoked, "--yes")
+    card = card_in(read_entry_file(district.directory / "era.entry").bodies)
+    texts = ["stay paused", card.registrar_keys[0].hex(), *card.urls, revoked, "The repair is signed"]
+    assert sorted(texts, key=screen.index) == texts
+    assert card.log_key.hex() not in screen
+
+
 def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes) -> None:
     """Without a known fork the operator has to give a reason."""
     district = founded(tmp_path)["district"]
@@ -111,7 +124,10 @@ def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) 
 
 
 def test_the_table_of_branches_has_words_for_the_statuses() -> None:
-    branch = {"name": "", "size": 7, "parts_at": 5, "certified_size": 6}
-    rows = [branch_row(branch | {"status": status}) for status in ("part", "open", "closed")]
-    assert rows == [["main", 7, 5, 6, word] for word in ("kept", "unresolved", "closed")]
-    assert branch_row({"name": "a" * 64}) == ["a" * 16, "", "", "", ""], "as a running node reports it"
+    branch = {"name": "", "era": 1, "size": 7, "parts_at": 5, "certified_size": 6}
+    rows = [branch_row("district", branch | {"status": status}) for status in ("part", "open", "closed")]
+    others = [["main", 7, "district/1/5", 6, word] for word in ("unresolved", "closed")]
+    assert rows == [["main", 7, "", 6, "kept"], *others]
+    assert branch_row("district", {"name": "a" * 64}) == ["a" * 16, "", "", "", ""], (
+        "as a running node reports it"
+    )

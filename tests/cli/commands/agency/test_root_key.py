@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from cli.terminal import output
-from node.web.tweetnacl import library_warnings
+from node.pages.tweetnacl import library_warnings
 from pledger.base.keyfile import INTERACTIVE, is_passphrase_of
 from tests.support.agencies import PASSPHRASE, REPOSITORY, ROOT_PASSPHRASE, Agency
 from tests.support.operator_commands import ask, files_in, founded, say

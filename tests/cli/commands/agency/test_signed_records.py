@@ -14,7 +14,7 @@ import pytest
 
 from cli.terminal import output
 from ledger import codec
-from ledger.governance.events import Adopt, Reconcile, Revoke, card_in, format_governance
+from ledger.governance.public_records import Adopt, Reconcile, Revoke, card_in, format_governance
 from ledger.origin import Head, Place
 from node.admin.folder.cards import read_entry_file
 from node.admin.repair.eras import opening_parts
@@ -237,7 +237,7 @@ def test_a_repair_shows_what_came_meanwhile_and_asks_again_only_about_decisions(
         return True
 
     monkeypatch.setattr(output, "ask_yes", agree_slowly)
-    screen = say("repair", "--reason", "key_lost", "--dir", "district")
+    screen = say("repair", "--reason", "key_lost", "--dir", "district", "-v")
     _, reconcile = opening_parts(read_entry_file(district.directory / ERA_FILE).bodies)
     assert reconcile.kept.root.hex() in screen
     assert len(asked) == questions

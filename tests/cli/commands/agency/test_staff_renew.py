@@ -11,7 +11,7 @@ import pytest
 from cli.office.web.sender import OutboxSender
 from cli.terminal.options import now
 from ledger.days import day_number
-from node.service.folder import NODE_KEY_FILE
+from node.service.file_inventory import NODE_KEY_FILE
 from pledger.workspace.store.disputes import note_fetch_result
 from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import NOTICE, ROSTER, ROSTER_2024, Clerk, at_work, clerk_of, grant

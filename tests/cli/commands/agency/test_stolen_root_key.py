@@ -10,17 +10,16 @@ from typing import Any
 import pytest
 
 from cli.terminal import output
-from ledger.governance.events import Revoke, format_governance
+from ledger.governance.public_records import Revoke, format_governance
 from ledger.governance.roster import Roster
 from node.admin.membership import log_ends, next_opening
-from node.admin.membership.admission import AdmissionPlan, collect_votes
+from node.admin.membership.admit_applicants import AdmissionPlan, collect_votes
 from node.directory.config import Config
 from node.directory.opening_file import SignedRepair, format_repair, read_repair
 from node.directory.rosters import has_version
 from node.service.agency_files import card_in_force
 from pledger.client.http_client import HttpClient
-from pledger.protocol.messages import ProblemDocument
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import ProblemDocument, fetch_json
 from pledger.protocol.submission import Submission
 from tests.support.agencies import Agency, Nodes, wait_for
 from tests.support.memory_ledger import key

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.log.state import head_of
+from ledger.log.chain import head_of
 from pledger.protocol.invitation import Invitation
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.forked_logs import cut, forked, reopened, work

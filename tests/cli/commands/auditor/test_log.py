@@ -23,8 +23,8 @@ from ledger.log.leaf import parse_leaf
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, node_hash
 from ledger.verify.trust import trust_in, trust_in_own
-from pledger.dossier.addresses import open_source
-from pledger.dossier.log_tail import TailReader
+from pledger.audit.addresses import open_source
+from pledger.audit.log_tail import TailReader
 from pledger.protocol.heads import HeadRow
 from pledger.protocol.messages import Procedure
 from tests.forger.files import certify, forge, zipped
@@ -96,9 +96,10 @@ def test_every_source_gives_the_same_chain_across_a_repair(ledger: Repaired, sou
 def test_what_log_prints_can_be_shown_and_verified(ledger: Repaired, source: str) -> None:
     trust = ("--ledger", ledger.invitation)
     table = say("log", source, *trust, "--agency", "district")
-    assert "7 entries, showing the last 7" in table and "Certified up to 2/1" in table
-    [digits] = re.findall(r"(?m)^2/0 +(\w+)", table)
+    assert "7 entries, showing the last 7" in table and "Certified up to district/2/1" in table
+    assert re.search("(?m)^district/2/0 .* keys and addresses", table)
     opening = ledger.leaves[-3]
+    digits = opening.header.entry_id.hex()[:16]
     for name in (digits, opening.header.entry_id.hex()[:21].upper(), "district/2/0", "test/district/2/0"):
         shown = say("show", name, source, *trust)
         assert opening.entry.signature.hex() in shown and "cosigned by centre, district, sport" in shown
@@ -114,12 +115,12 @@ def test_an_entry_that_awaits_its_certificate_is_shown_as_incomplete(ledger: Rep
 @pytest.mark.parametrize(
     ("name", "code", "advice"),
     [
-        ("district/1/4", 3, "test/district/1/3, test/district/2/2"),
-        ("other/district/1/1", 3, "test/district/1/3"),
+        ("district/1/4", 3, "district/1/3, district/2/2"),
+        ("other/district/1/1", 3, "era: district/1/3"),
         ("distrct/1/1", 2, "known agencies: centre, district, sport"),
         ("3", 2, "give AGENCY/ERA/INDEX"),
         ("abcdef12", 2, "give the 16 digits"),
-        ("ab" * 8, 3, "only a school's workspace knows records"),
+        ("ab" * 8, 3, "only the issuer's workspace knows records"),
     ],
 )
 def test_a_name_that_fits_no_entry_gets_advice(
@@ -137,8 +138,8 @@ def test_an_odd_last_digit_counts(ledger: Repaired, dossier: Path) -> None:
 @pytest.mark.parametrize("language", ["en", "ru"])
 def test_an_outsider_sees_every_log_within_100_columns(ledger: Repaired, source: str, language: str) -> None:
     lines = say("log", source, "--ledger", ledger.invitation, language=language).splitlines()
-    titles = [found[1] for line in lines if (found := re.match(r"(test/\w+/\d)[^:(]*:", line))]
-    assert titles == ["test/centre/1", "test/district/2", "test/sport/1"]
+    titles = [found[1] for line in lines if (found := re.match(r"(?:The log of|Журнал) (\w+):", line))]
+    assert titles == ["centre", "district", "sport"]
     assert max(map(len, lines)) <= 100
 
 
@@ -146,8 +147,8 @@ def test_a_node_without_one_log_still_shows_the_others(ledger: Repaired, server:
     server.play(Node({name: data for name, data in ledger.files.items() if "sport" not in name}))
     words = ("log", server.url, "--ledger", ledger.invitation)
     said = say(*words, code=3)
-    assert "test/district/2" in said and "the log of sport is not available" in said
-    assert "Not checked: the authors' rights" in said
+    assert "district/2/0" in said and "the log of sport is not available" in said
+    assert "Not checked: rights" in said
     assert ask(*words, code=3)["origin"] == "test/centre/1", "the keys of 0.4.0 are about the node's own log"
 
 
@@ -161,7 +162,7 @@ def test_a_node_cannot_show_a_broken_chain(server: Server) -> None:
     scene = broken_chain()
     server.play(liar(scene.world, branch_of(scene.log)))
     said = say("log", server.url, "--ledger", scene.ledger_id, "--agency", "district", code=1)
-    assert "entry 3 of test/district/1 does not link" in said
+    assert "entry district/1/3 does not link" in said
 
 
 def test_a_dossier_is_checked_beyond_the_rows_that_are_shown(server: Server) -> None:
@@ -254,7 +255,7 @@ def test_a_false_log_fails_beside_a_good_and_a_missing_log(
     forge(scene.log, by="nobody")
     server.play(kind({name: data for name, data in scene.publish().items() if "sport" not in name}))
     said = say("log", server.url, "--ledger", scene.ledger_id, code=1)
-    assert "test/centre/1" in said and "author.unknown" in said and "sport" in said
+    assert "centre/1/0" in said and "author.unknown" in said and "sport" in said
 
 
 def test_a_copy_may_gain_a_vote_while_it_is_read() -> None:
@@ -317,9 +318,9 @@ def test_a_missing_log_does_not_keep_a_follower_from_the_others(
 ) -> None:
     scene = Scene()
     before = scene.publish()
-    entered = scene.record()
+    scene.record()
     after = {name: data for name, data in scene.publish().items() if "centre" not in name}
-    assert entered.entry_id[:16] in followed(server, monkeypatch, before, after)
+    assert "private records" in followed(server, monkeypatch, before, after)
 
 
 def test_a_follower_is_told_if_a_vote_cuts_off_an_entry(

@@ -10,11 +10,11 @@ from cli.commands.auditor.export import _Sources
 from ledger.errors import LedgerError, MissingData
 from ledger.forks.branches import START
 from ledger.governance.roster import LogEnd
-from ledger.log.state import head_of
+from ledger.log.chain import head_of
 from ledger.tlog.tiles import encode_bundle
 from ledger.verify.trust import trust_in
-from pledger.dossier.log_tail import TailReader
-from pledger.dossier.single import _describe_card
+from pledger.audit.log_tail import TailReader
+from pledger.audit.verify_record import _describe_card
 from tests.support.forked_logs import replace_root
 from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, tree
 from tests.support.lying import TwoFacedServer, vote

@@ -38,7 +38,7 @@ def test_log_warns_beside_evidence(tmp_path: Path) -> None:
     files = tree(shown) | {"log/district/1/evidence/0": evidence_of(shown, hidden)}
     words = ("log", folder_with(files, tmp_path), "--ledger", shown.world.ledger_id.hex(), "--agency")
     assert "this log has forked" in say(*words, "district")
-    caveat, _ = ask(*words, "sport")["caveats"]
+    [caveat] = ask(*words, "sport")["caveats"]
     assert "this copy of the ledger has problems" in caveat
 
 
@@ -47,4 +47,13 @@ def test_export_hands_out_the_newest_roster_of_the_expected_ledger(tmp_path: Pat
     world.next_roster(world.root_names, urls={"sport": URL})
     words = ("export", "--from", folder_with(world.tree(), tmp_path / "source"), "-o", tmp_path / "copy")
     say(*words, "--ledger", "00" * 32, code=1)
-    assert f"--ledger {invitation_to(URL, list(world.rosters.values()))}" in say(*words)
+    assert f"--ledger '{invitation_to(URL, list(world.rosters.values()))}'" in say(*words)
+
+
+def test_a_damaged_copy_gets_no_warning_about_the_founders(tmp_path: Path) -> None:
+    world = World(("sport",))
+    vote(world, *ALL)
+    words = ("verify", folder_with(world.tree(), tmp_path), "--ledger", world.ledger_id.hex())
+    assert FOUNDERS in say(*words, code=None)
+    (tmp_path / "log/sport/1/checkpoint").write_bytes(b"")
+    assert FOUNDERS not in say(*words, code=1) and FOUNDERS in say(*words, "-v", code=1)

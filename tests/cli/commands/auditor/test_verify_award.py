@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from ledger.proofs.record_proof import make_record_proof
-from ledger.records import credential
+from ledger.records import open_badge
 from ledger.records.award_texts import award_texts
-from ledger.records.credential import Award
+from ledger.records.open_badge import Award
 from ledger.records.private_entry import PrivateBodies
 from pledger.protocol.invitation import invitation_to
 from tests.forger.servers import Node, running_server
@@ -51,8 +51,8 @@ class Auditor:
         """Return the award with these changes, signed by a key of the agency."""
         texts = {name: changes.pop(name) for name in self.award.texts._fields if name in changes}
         award = replace(self.award, texts=self.award.texts._replace(**texts), **changes)
-        return credential.signed(
-            credential.award_document(award), award.issuer, self.log.key(by), award.valid_from
+        return open_badge.signed(
+            open_badge.award_document(award), award.issuer, self.log.key(by), award.valid_from
         )
 
     def verdict(self, document: dict[str, Any] | str) -> str:

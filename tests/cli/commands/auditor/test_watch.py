@@ -80,7 +80,7 @@ def test_an_exception_about_the_files_of_a_node_is_a_doubt(
     with served(World(("sport",)), tmp_path / "served") as invitation:
         words = ("watch", tmp_path / "watched", invitation, "--silent-days", 100_000)
         ask(*words, code=None)
-        break_function(monkeypatch, "pledger.dossier.monitor.publish")
+        break_function(monkeypatch, "pledger.audit.monitor.publish")
         found = ask(*words, code=3)
     assert {seen["code"] for seen in found["observations"]} == {"unanswered"} and unforeseen["peer"]
 

@@ -139,7 +139,7 @@ def test_a_portfolio_is_in_the_order_of_terms_and_subjects(clerk: Clerk) -> None
     clerk.type("import", clerk.file("marks.csv", "\n".join([RESULTS.splitlines()[0], *rows])), "--yes")
     shown = clerk.type("portfolio", "7a-01").stdout
     places = [shown.index(f"quarter {term[1]}, {subject}") for term, subject in marks]
-    assert places == sorted(places) and shown.count("Final mark") == 1
+    assert places == sorted(places) and shown.count("Final mark") == len(places)
 
 
 def test_a_faulty_export_for_one_pupil_is_refused_and_the_portfolio_stays_readable(clerk: Clerk) -> None:

@@ -9,8 +9,7 @@ import pytest
 from node.api import routes
 from node.service.service import Service
 from pledger.client.http_client import HttpClient
-from pledger.protocol.messages import ProblemAnswer, Request, Response
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import ProblemAnswer, Request, Response, fetch_json
 from pledger.protocol.signed_request import REQUESTS_PATH
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import clerk_of, grant

@@ -113,7 +113,7 @@ def test_a_newcomer_never_gets_the_pseudonym_of_whose_number_it_was(clerk: Clerk
 def asked(clerk: Clerk, *words: str | Path) -> list[str]:
     """Import a list that is refused; return the names of the answers that ``--set`` has to give."""
     refused = clerk.ask(*words, "--yes", code=4)["left_out"]
-    return [found[1] for problem in refused if (found := re.search(r'--set "(.+)=\.\.\."', problem["text"]))]
+    return [found[1] for problem in refused if (found := re.search(r"--set '?(.+)=\.\.\.", problem["text"]))]
 
 
 @pytest.mark.parametrize("name", ["НЕБЫВАЛОВ  Тихон", "Небывалов Тихон Петрович"])
@@ -223,9 +223,9 @@ def test_enrolling_shows_the_plan_and_asks_once(clerk: Clerk) -> None:
     """Nothing is signed without an answer, after a no, or in a dry run."""
     before = clerk.register(), clerk.entries()
     words, says = enrol(clerk, "8b-17;Новичков Яков"), "1 pupil to enrol, by class: 7а (1)"
-    for answer in ("n\n", None):
-        shown = clerk.type(*words, answer=answer, code=2).stderr
-        assert says in shown and "Checked with the node" in shown
+    shown = clerk.type(*words, answer="n\n", code=2).stderr
+    assert says in shown and "Checked with the node" in shown
+    assert "--yes" in clerk.type(*words, code=2).stderr
     assert says in clerk.type(*words, "--dry-run").stdout
     assert (clerk.register(), clerk.entries()) == before
     assert clerk.type(*words, answer="y\n").stderr.count("[y/N]") == 1

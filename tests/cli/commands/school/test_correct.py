@@ -11,7 +11,7 @@ import pytest
 import cli.terminal.prompts
 from ledger.errors import Refused
 from ledger.proofs.record_proof import parse_record_proof
-from ledger.records.credential import parse_award
+from ledger.records.open_badge import parse_award
 from ledger.records.record import Record
 from pledger.errors import ListRefused, Usage
 from pledger.protocol.messages import ProblemAnswer
@@ -66,7 +66,7 @@ def test_a_correction_shows_old_and_new_and_is_signed_only_after_a_yes(clerk: Cl
     new = signed(clerk, "Алгебра", "4")
     assert (new.supersedes, new.pseudonym, new.period) == (old.hash, old.pseudonym, old.period)
     assert new.hash.hex() in clerk.type("show", old.hash.hex()).stdout
-    assert "Added record" in result.stdout
+    assert "Corrected for" in result.stdout
 
 
 def test_a_correction_is_recorded_once_and_a_rival_correction_is_refused(clerk: Clerk) -> None:
@@ -156,7 +156,7 @@ def test_a_corrected_and_a_withdrawn_record_say_so(clerk: Clerk) -> None:
     assert f"corrected by record {new['record']} (not sent yet)" in shown
     geo = signed(clerk, "География", "4").hash.hex()
     confirm(clerk, "withdraw", geo, "--reason", "decision_changed")
-    assert "withdrawn (decision_changed)" in clerk.type("show", geo).stdout
+    assert "withdrawal: the decision that it records was changed" in clerk.type("show", geo).stdout
 
 
 def test_no_proof_is_written_against_the_familys_no(clerk: Clerk) -> None:
@@ -178,7 +178,7 @@ def test_a_proof_of_a_corrected_or_withdrawn_record_comes_with_a_warning(clerk: 
     [back] = confirm(clerk, "withdraw", geo, "--reason", "decision_changed", "--offline")["mended"][0]["new"]
     for name, after, says in (
         (alg, new["record"], f"has changed since it was signed (corrected by record {new['record']}),"),
-        (geo, back["record"], f"withdrawn (decision_changed) by record {back['record']} (not sent yet)),"),
+        (geo, back["record"], f"was changed (record {back['record']}) (not sent yet)),"),
     ):
         path = clerk.folder / f"{name}.json"
         assert says in clerk.type("prove", name, "-o", path).stderr
@@ -239,7 +239,7 @@ def test_a_record_that_was_moved_wrongly_is_moved_on_by_its_new_hash(clerk: Cler
         refile(clerk, wrong, "7b-01")
     refile(clerk, second["record"], "7b-01")
     assert refile(clerk, wrong, "7b-01") == []
-    assert "withdrawn (misfiled)" in clerk.type("prove", wrong, "-o", path, code=2).stderr
+    assert "it was entered for the wrong person" in clerk.type("prove", wrong, "-o", path, code=2).stderr
     assert not path.exists()
 
 
@@ -333,7 +333,7 @@ def test_an_unknown_record_and_another_school_s_record_get_the_same_refusal(
         refused = confirm(other, "withdraw", record_hash, "--reason", "court", code=4)
         said = (
             f"record {record_hash[:16]}… was not found: it has been corrected or withdrawn, never existed, "
-            "or this key may not read it"
+            "this key may not read it, or the node has lost it"
         )
         assert refused["text"] == f"record.supersedes: {said}"
 
@@ -345,7 +345,7 @@ def test_a_computer_whose_clock_is_wrong_works_and_is_told(
     real = cli.terminal.prompts.now
     monkeypatch.setattr(cli.terminal.prompts, "now", lambda: real() + datetime.timedelta(seconds=off_s))
     result = clerk.type("correct", signed(clerk, "Алгебра", "5").hash.hex(), "value=4", "--yes")
-    assert "this computer's clock says" in result.stderr and "Added record" in result.stdout
+    assert "this computer's clock says" in result.stderr and "Corrected for" in result.stdout
 
 
 def test_a_list_without_places_does_not_replace_a_recorded_place(clerk: Clerk) -> None:

@@ -18,7 +18,7 @@ from cli.main import pledger
 from cli.terminal import output
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.proofs.record_proof import parse_record_proof
-from ledger.records.credential import parse_award
+from ledger.records.open_badge import parse_award
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
 from pledger.workspace.store.folder import (
@@ -104,6 +104,7 @@ def test_no_progress_bar_hides_the_question_for_the_new_passphrase(
         shown.append("end of the bar")
 
     monkeypatch.setattr(output, "progress", progress)
+    monkeypatch.setattr(output, "is_attended", lambda: True)
     monkeypatch.setattr(join, "take_passphrase", lambda *_, is_new: shown.append("question") or PASSPHRASE)
     nodes.serve(agency)
     typed = ["join", agency.invitation, "--school", UNIT]
@@ -221,6 +222,7 @@ def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Comp
         *AS_CLASS,
         "--set=class_level=7",
         "--set=class:7б!=7б",
+        "--set=ignore=D",
         "--offline",
         "--yes",
     )

@@ -64,7 +64,7 @@ def test_withdrawn_rows_that_a_colleague_signed_offline_are_held_back(clerk: Cle
     colleague = colleague_of(clerk)
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
     colleague.type(*marks(colleague), "--offline")
-    held = colleague.type("outbox", "send")
+    held = colleague.type("outbox", "send", code=4)
     assert "has been withdrawn in the meantime" in held.stderr and "To send, type" not in held.stdout
     assert colleague.states() == ["refused"]
     assert colleague.ask("outbox", "send", "--again")["recorded"] == 2

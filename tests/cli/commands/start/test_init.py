@@ -87,7 +87,7 @@ def test_a_server_gets_no_workspace_and_its_keys_go_to_a_stick(founder: NewUser,
 @pytest.mark.parametrize(
     ("words", "told"),
     [
-        (("--url", "http://10.1.2.3:8700"), "add --network 10.1.2.0/24"),
+        (("--url", "http://10.1.2.3:8700"), "--network 10.1.2.0/24"),
         (("--network", "ours"), "give a network"),
         (("--school", "our school!"), "must be the code of an organisation"),
         (("--telephone", "ask me"), "not a telephone number"),

@@ -15,10 +15,10 @@ import pytest
 
 from cli.commands.start import join_dialog
 from ledger.errors import VerificationError
-from node.admin.membership import admission, joining
+from node.admin.membership import admit_applicants, joining
 from node.directory.config import load_config
 from node.directory.rosters import load_rosters
-from pledger.dossier.sources import DirectorySource
+from pledger.audit.sources import DirectorySource
 from pledger.protocol.invitation import parse_invitation
 from pledger.workspace.store.folder import open_workspace, store_rosters
 from tests.support.agencies import Nodes, ServedNode, wait_for
@@ -93,7 +93,7 @@ def test_a_colleague_is_admitted_once(founder: NewUser, nodes: Nodes) -> None:
     code = head.ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
     assert head.ask("join")["check_code"] == code
     assert "no request has the check code" in founder.say("admit", WRONG_CODE, *RIGHTS, code=2)
-    assert "add --role and --until" in founder.say("admit", code, code=2)
+    assert "--role ROLE --until LAST_DAY --yes" in founder.say("admit", code, code=2)
     founder.say("admit", code, code=130, answers=["", "", "no"])
     assert len(founder.ask("staff", "list")["staff"]) == 1
     assert "clerk of school-7" in founder.say("admit", code.lower(), answers=["", "", "yes"])
@@ -140,12 +140,8 @@ def test_the_registrar_sees_that_an_applicant_claims_to_be_an_issuer(founder: Ne
     club = beside(founder, "club")
     code = club.ask("join", invitation_of(founder), "--issuer", "club-3")["check_code"]
     assert open_workspace(club.home / ".pledger").settings.is_issuer
-    said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=2)
-    assert (
-        "not granted any rights for club-3" in said
-        and "the portfolios of all schools" in said
-        and "--yes" in said
-    )
+    said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=130, answers=["no"])
+    assert "not granted any rights for club-3" in said and "the portfolios of all schools" in said
 
 
 def test_the_registrar_can_name_the_school_that_an_applicant_has_to_ask_for(founder: NewUser) -> None:
@@ -153,7 +149,7 @@ def test_the_registrar_can_name_the_school_that_an_applicant_has_to_ask_for(foun
     code = beside(founder, "club").ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
     for meant in (("--school", "otters"), ("--issuer", "school-7")):
         assert "asked for --school school-7" in founder.say("admit", code, *RIGHTS, *meant, code=2)
-    said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=2)
+    said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=130, answers=["no"])
     assert "school-7 already has staff, and is currently called school-7" in said
     assert len(founder.ask("staff", "list")["staff"]) == 1
     founder.say("admit", code, *RIGHTS, "--school", "school-7")
@@ -223,7 +219,7 @@ def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUs
     assert keys == 3
     assert not re.search(r"[0-9a-f]{16}|[{\[]|null", rest), "a vote is shown without hashes and JSON"
     before = sport.files()
-    assert "add --recovery-code" in sport.say("join", "--yes", code=2)
+    assert "--recovery-code RECOVERY_CODE" in sport.say("join", "--yes", code=2)
     assert "do not join" in sport.say("join", "--yes", "--recovery-code", notary, code=1)
     assert "has not joined a ledger yet" in sport.say("node", "run", code=2)
     assert sport.files() == before
@@ -287,15 +283,12 @@ def test_an_id_that_went_to_another_key_is_not_joined(founder: NewUser) -> None:
 
 def test_a_private_address_needs_the_operators_word(founder: NewUser) -> None:
     sport, words = beside(founder, "sport"), ("--agency", "sport", "--url", "http://10.1.2.3:8700")
-    assert "add --network 10.1.2.0/24" in sport.say("join", invitation_of(founder), *words, code=2)
+    assert "--network 10.1.2.0/24" in sport.say("join", invitation_of(founder), *words, code=2)
     assert not sport.files()
     networks = ("--network", "10.0.0.0/8", "--network", "127.0.0.0/8")
     code = sport.ask("join", invitation_of(founder), *words, *networks)["check_code"]
     codes = (code, recovery_code(founder))
-    assert (
-        "add --network 10.1.2.0/24" in founder.say("admit", *codes, "--yes", code=2)
-        and versions(founder) == 1
-    )
+    assert "--network 10.1.2.0/24" in founder.say("admit", *codes, "--yes", code=2) and versions(founder) == 1
     founder.say("admit", *codes, answers=["yes", "yes"])
     assert list(map(str, load_config(founder.directory).networks)) == ["10.1.2.0/24"]
 
@@ -307,7 +300,7 @@ def test_an_agency_cannot_make_a_newcomer_open_its_private_network(
     monkeypatch.setattr(joining, "node_urls", lambda _: [founder.url, "http://10.1.2.3:8700"])
     sport = beside(founder, "sport")
     words = ("join", invitation_of(founder), "--agency", "sport", "--url", sport.url, "--no-wait")
-    assert "add --network 10.1.2.0/24" in sport.say(*words, code=2)
+    assert "--network 10.1.2.0/24" in sport.say(*words, code=2)
     assert "will not connect to http://10.1.2.3:8700" in sport.say(*words, answers=["", "no"])
     assert not load_config(sport.directory).networks
 
@@ -330,7 +323,9 @@ def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(
 ) -> None:
     """No command sees another agency's vote. The request lies only at the founder's node."""
     (district, sport, centre), (_, code) = three, applicant(three[0], "lyceum")
-    monkeypatch.setattr(admission, "fetch_votes", lambda: admission.fetch_join_request(WRONG_CODE))
+    monkeypatch.setattr(
+        admit_applicants, "fetch_votes", lambda: admit_applicants.fetch_join_request(WRONG_CODE)
+    )
     for user in (district, sport):
         assert user.ask("admit", code, "--yes")["votes"] == 1
     draft, vote = tmp_path / "draft.json", tmp_path / "vote.sig"
@@ -354,7 +349,10 @@ def test_a_root_key_signs_one_draft_of_a_version(three: list[NewUser], tmp_path:
     (district.directory / "signed-drafts.txt").unlink()
     assert "never expires" in district.say("admit", college, "--yes", code=4)
     warning = "district voted for another draft"
-    wait_for(lambda: warning in sport.say("admit", college, lyceum, code=2), "the node to show the vote")
+    wait_for(
+        lambda: warning in sport.say("admit", college, lyceum, code=130, answers=["no"]),
+        "the node to show the vote",
+    )
     assert district.ask("admit", college, lyceum, "--yes", "--overrule")["votes"] == 1
     wait_for(
         lambda: sport.ask("admit", lyceum, college, "--yes")["votes"] == 2, "the node to show the new vote"
@@ -373,7 +371,7 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     )
     copy = tmp_path / "copy"
     shutil.copytree(founder.directory, copy, ignore=shutil.ignore_patterns("data"))
-    with mock.patch.object(admission, "wait_for_roster"):  # no node runs from the copy
+    with mock.patch.object(admit_applicants, "wait_for_roster"):  # no node runs from the copy
         founder.say("admit", puppet, doll, "--yes", "--dir", copy)
     founder.say("admit", code, notary, "--yes")
     rival = (copy / "roster" / "2.json", "-o", tmp_path / "sig", "--overrule")

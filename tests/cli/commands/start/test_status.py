@@ -14,13 +14,14 @@ from typing import Any
 
 import pytest
 
-from cli.commands.start.status_section import agency_parts, parse_status
+from cli.commands.start.status_section import NodeView, agency_parts
 from cli.terminal import output
 from node.api import operations
 from pledger.protocol.procedures import Member
 from tests.support.agencies import REPOSITORY, Nodes, wait_for
 from tests.support.new_users import LAST_DAY, NewUser
 from tests.support.rest import at_rest
+from tests.support.statuses import healthy_status
 
 pytestmark = pytest.mark.slow
 
@@ -230,11 +231,12 @@ def test_nothing_is_guessed_if_the_node_does_not_show_its_network(
 
 def test_89_agencies_fit_on_a_screen_with_the_silent_ones_first(capsys: pytest.CaptureFixture[str]) -> None:
     names = [f"region-{number}" for number in range(89)]
-    logs = [{"origin": f"country/{name}/1", "size": 5} for name in names]
-    node = parse_status({"ledger_id": "", "agency": names[0], "waiting": None, "logs": logs})
+    healthy = healthy_status()
+    logs = [replace(healthy.logs[0], origin=f"country/{name}/1", size=5) for name in names]
+    node = replace(healthy, agency=names[0], logs=logs)
     working = tuple(names[:79])
     members = tuple(Member(agency=name, answers=name in working, cosigned_by=working) for name in names)
-    output.show({}, *agency_parts(replace(node, members=members)))
+    output.show({}, *agency_parts(NodeView(node, members)))
     _, _, *rows, rest = capsys.readouterr().out.splitlines()
     assert all(re.fullmatch(r"region-\d+ +no +5 +0 +79 of 89", row) for row in rows)
     assert "81 more, 2 with a problem" in rest

@@ -25,7 +25,7 @@ def titles(clerk: Clerk) -> set[str]:
 
 def test_a_sensitive_title_is_signed_only_after_a_yes(clerk: Clerk) -> None:
     command = awards(clerk, "Go! Paralympic Games", "Marathon 2024", "Leavers’ Cup")
-    assert '--set "wording:go paralympic games=..."' in str(clerk.ask(*command, code=4)["left_out"])
+    assert "--set 'wording:go paralympic games=...'" in clerk.type(*command, code=4).stderr
     clerk.type(*command, "--set=wording:go paralympic games=no", code=4)
     assert titles(clerk) == set()
     clerk.type(*command, "--set=wording:go paralympic games=yes")

@@ -122,7 +122,7 @@ def test_the_options_that_the_dialogue_advises_work(school: Computer) -> None:
     shown = school.type(*words, answer=f"y\n\n\n{NO_OPTIONAL_FIELD}\nno such\n", code=4).stderr
     assert "result_column:1!=..." in shown
     repeated = shlex.split(shown.partition("these answers, add:")[2].splitlines()[0])
-    school.type(*words, *repeated, "--set=result_column:1!=C", "--set=rows=yes", "--yes")
+    school.type(*words, *repeated, "--set=result_column:1!=C", "--set=ignore=B", "--set=rows=yes", "--yes")
     assert results(school)[0] == ("p1", "Гран-при")
 
 

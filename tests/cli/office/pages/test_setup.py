@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.schema.vocabulary import About
+from ledger.schema.vocabulary import UnitDetails
 from pledger.protocol.invitation import parse_invitation
 from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import ROSTER, clerk_of, grant
@@ -61,7 +61,7 @@ def test_the_model_notice_is_offered_straight_after_the_admission(
     """The office has not asked the node since the registrar's grant."""
     nodes.serve(agency)
     with unlocked_office(clerk_of(agency, tmp_path / "home").home) as office:
-        grant(agency, "clerk", about=About(title="Oakfield", town="", telephone=""))
+        grant(agency, "clerk", about=UnitDetails(title="Oakfield", town="", telephone=""))
         office.get("import")
         assert "We used the model notice" in office.press("Next", files={"file": ("a.csv", ROSTER.encode())})
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from cli.office.pages.pupils import NOTHING
-from cli.office.web.answers import GoTo
+from cli.office.web.responses import GoTo
 from ledger.schema.record_types import school_year
 from pledger.protocol.messages import ProblemAnswer
 from tests.support.clerks import AWARD_FIELDS, RESULTS, Clerk

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from cli.office import run
-from cli.office.web.answers import Answer, GoTo, Page, PageRequest
+from cli.office.web.responses import Answer, GoTo, Page, PageRequest
 from cli.office.web.routes import Route
 from cli.office.web.state import Office
 from ledger.crypto import SigningKey

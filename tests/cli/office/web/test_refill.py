@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cli.office.web.answers import PageRequest
 from cli.office.web.refill import refill
+from cli.office.web.responses import PageRequest
 from tests.support.office_client import ParsedPage
 
 PAGE = """<!doctype html><html lang="ru"><body><form action="/a"><details><summary>Ещё</summary>

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from cli.office import run
-from cli.office.web.answers import GoTo, Message, PageRequest, page
+from cli.office.web.responses import GoTo, Message, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from pledger.errors import Usage

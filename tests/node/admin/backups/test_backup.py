@@ -188,8 +188,8 @@ def test_a_backup_of_a_damaged_record_is_refused_and_told(running: tuple[Agency,
     with pytest.raises(StoreError, match=r"data/log\.db is damaged: a record of entry 2"):
         night(agency, 2, keep=1)
     assert list(good.parent.iterdir()) == [good]
-    assert set(findings(agency)) == {"damaged"}
-    assert f"node restore {good} " in findings(agency)["damaged"]["do"]
+    assert set(findings(agency)) == {"healing"}
+    assert f"node restore {good} " in findings(agency)["healing"]["do"]
 
 
 def test_backups_of_an_empty_database_push_out_no_good_one(running: tuple[Agency, Node]) -> None:

@@ -17,7 +17,7 @@ from node.admin.membership.roster_drafts import DraftChanges, first_roster
 from node.admin.membership.roster_votes import apply_install, plan_install, vote_as_agency
 from node.directory.config import Config, load_config
 from node.directory.opening_file import load_opening
-from node.service.folder import NODE_KEY_FILE
+from node.service.file_inventory import NODE_KEY_FILE
 from pledger.base.keyfile import read_public_keys
 from pledger.errors import Usage
 

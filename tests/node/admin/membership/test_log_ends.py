@@ -15,6 +15,7 @@ from node.admin.membership.log_ends import voting_on
 from node.service.agency_files import AgencyFiles
 from node.service.health import status_findings
 from pledger.protocol.messages import ProblemDocument
+from pledger.protocol.status import parse_status
 from tests.support.agencies import Agency, Nodes, wait_for
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept, answer_to, ask, founded, public, say, write_secret
@@ -64,7 +65,7 @@ def carry(three: Three, *words: str) -> None:
 
 
 def is_paused(agency: Agency) -> bool:
-    return any(found.state == "vote" for found in status_findings(agency.status()))
+    return any(found.state == "vote" for found in status_findings(parse_status(agency.status())))
 
 
 def record(agency: Agency, clerk: str) -> bytes:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from ledger.entry import public_hash
-from ledger.governance.events import KEYS_MAX, URLS_MAX, Card, card_in, format_governance
+from ledger.governance.public_records import KEYS_MAX, URLS_MAX, Card, card_in, format_governance
 from node.directory.opening_file import load_opening
 from pledger.protocol.submission import Submission
 from tests.support import forking_nodes
@@ -196,7 +196,7 @@ def test_a_ledger_too_large_for_a_zip_goes_into_a_folder(
     export = ("export", "--from", district.url, "-o")
     say(*export, "out/dossier.zip")
     before = files_in(Path("out"))
-    monkeypatch.setattr(f"pledger.dossier.{limit}", 1)
+    monkeypatch.setattr(f"pledger.audit.{limit}", 1)
     assert "export the ledger to a folder" in say(*export, "out/dossier.zip", code=2)
     assert files_in(Path("out")) == before
     say(*export, "folder")
@@ -206,7 +206,7 @@ def test_a_ledger_too_large_for_a_zip_goes_into_a_folder(
 def test_an_entry_of_a_very_old_era_is_checked_against_the_log(
     district: Agency, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in ("node.replicas.replicas", "pledger.workspace.sync.places"):
+    for module in ("node.replicas.replicas", "pledger.workspace.sync.receipt_checks"):
         monkeypatch.setattr(f"{module}.OPENINGS_MAX", 1)
     nodes.serve(district)
     grant = district.grant()
@@ -222,7 +222,7 @@ def test_eras_that_no_node_announces_are_reported_and_still_exported(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made = founded(tmp_path, ("district", "sport"))
-    for module in ("pledger.protocol.heads", "pledger.dossier.sources"):
+    for module in ("pledger.protocol.heads", "pledger.audit.sources"):
         monkeypatch.setattr(f"{module}.ROWS_MAX", 3)
     running = {name: nodes.serve(agency) for name, agency in made.items()}
     at_rest(nodes)
@@ -231,7 +231,7 @@ def test_eras_that_no_node_announces_are_reported_and_still_exported(
     for _ in range(3):
         say(*REPAIR)
     assert "no longer announce" in warnings()
-    monkeypatch.setattr("pledger.dossier.snapshot.WAIT_MAX_S", 0)
+    monkeypatch.setattr("pledger.audit.snapshot.WAIT_MAX_S", 0)
     say("export", "--from", made["district"].url, "-o", "folder")
     assert sorted(era.name for era in Path("folder/log/district").iterdir()) == ["1", "2", "3", "4"]
 
@@ -244,7 +244,7 @@ def test_a_repair_says_that_a_clone_has_outgrown_its_room(
         net.blocked.clear()
         net.wait_for(lambda: forking_nodes.branches_at(net, "district") == 2, 120)
     assert "size limit" not in warnings()
-    monkeypatch.setattr("node.replicas.forks.BRANCH_BYTES_MAX", 100)
+    monkeypatch.setattr("node.replicas.fork_detection.BRANCH_BYTES_MAX", 100)
     assert "size limit" in warnings()
     assert "may leave out their entries" in say("repair", *HERE, "--dry-run")
 

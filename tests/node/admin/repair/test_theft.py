@@ -17,7 +17,7 @@ from node.admin.repair.theft import report_theft
 from node.own_log.keyring import needed_keys
 from node.records.store.wrapping_keys import newest_number
 from node.service.agency_files import card_in_force
-from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, WRAPPING_KEYS_FILE
+from node.service.file_inventory import NODE_KEY_FILE, REGISTRAR_KEY_FILE, WRAPPING_KEYS_FILE
 from pledger.base.keyfile import read_public_keys
 from pledger.protocol.messages import ProblemDocument
 from tests.support.agencies import Agency, Nodes, wait_for

@@ -10,13 +10,14 @@ import pytest
 
 from ledger.errors import LaterVersion, Malformed
 from ledger.origin import Origin
-from node.admin.repair.unpacking import unpack
+from node.admin.repair.unpacking import offer_settings, unpack
 from node.partners.segments import Batch, open_batches, seal_batch
-from node.service.folder import ERASURES_FILE
+from node.service.file_inventory import ERASURES_FILE
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store.change_capture import Change
 from node.store.database import Damaged
 from node.store.sqlite import SqliteDatabase
+from tests.support.agencies import found_agencies
 from tests.support.memory_ledger import key
 
 pytestmark = pytest.mark.slow
@@ -71,6 +72,14 @@ def test_settings_are_returned_and_not_written(tmp_path: Path) -> None:
     settings = {"node.toml": b'notify = ["/bin/evil"]', "witnesses.txt": b"evil"}
     assert unpacked(tmp_path, {"files": settings}) == settings
     assert not any((tmp_path / "node" / name).exists() for name in settings)
+
+
+@pytest.mark.parametrize("settings", [{}, {"node.toml": b"stolen_keys = ["}], ids=["none", "damaged"])
+def test_unreadable_settings_are_reported(tmp_path: Path, settings: dict[str, bytes]) -> None:
+    """Otherwise their ``stolen_keys`` would be dropped without a word."""
+    directory = found_agencies(tmp_path)["district"].directory
+    assert not offer_settings(settings, directory).is_readable
+    assert offer_settings({"node.toml": (directory / "node.toml").read_bytes()}, directory).is_readable
 
 
 def test_only_a_file_that_an_operator_may_delete_is_deleted(tmp_path: Path) -> None:

@@ -10,8 +10,8 @@ from urllib.request import urlopen
 
 import pytest
 
-from node.web import tweetnacl
-from pledger.look.style import source_hash
+from node.pages import tweetnacl
+from pledger.theme.style import source_hash
 from tests.support.agencies import Nodes
 from tests.support.operator_commands import ask, founded
 

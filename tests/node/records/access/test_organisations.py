@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from ledger.governance.events import format_governance
+from ledger.governance.public_records import format_governance
 from ledger.origin import Place
 from ledger.records.record import Record
-from ledger.schema.vocabulary import About
+from ledger.schema.vocabulary import UnitDetails
 from pledger.protocol.organisation import Organisation
 from pledger.protocol.signed_request import ask_organisations
 from pledger.protocol.submission import Submission
@@ -23,10 +23,10 @@ from tests.support.staff_requests import Person
 pytestmark = pytest.mark.slow
 
 __all__ = ["parent", "school"]
-RENAMED = About(title="St Mary’s Academy", town="Upper Marlbrook", telephone="01632 960 999")
+RENAMED = UnitDetails(title="St Mary’s Academy", town="Upper Marlbrook", telephone="01632 960 999")
 
 
-def named(about: About, unit: str = "school-1") -> dict[str, str]:
+def named(about: UnitDetails, unit: str = "school-1") -> dict[str, str]:
     """Return the answer's form of an organisation. The agency's title in this roster is its id."""
     return {"id": unit, "registered_by": "district", **asdict(about)}
 

@@ -19,7 +19,7 @@ from ledger.errors import Conflict, StoreError
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.records.record import Record, make_record
 from ledger.verify.ledger import verify
-from node.records.store.access_log import AccessJournal
+from node.records.store.access_journal import AccessJournal
 from node.service.node import Node
 from node.store import lease
 from node.store.lease import Lease
@@ -338,13 +338,14 @@ def test_only_the_listed_modules_open_bodies() -> None:
         if re.search(r"\bbodies\.(get|record)\(|(open|unlock)_body\(|journal\.waiting\(", path.read_text())
     }
     # admission judges by them, hourly_entry enters the journal, retention destroys, endings looks at the
-    # kind, and a backup is proved by what opens: none of these answers anybody
+    # kind, record_healing finds damage, and a backup is proved by what opens: none of these answers anybody
     assert opening == {
         "node/records/intake/admission.py",
         "node/records/intake/endings.py",
         "node/records/store/body_encryption.py",
-        "node/records/store/portfolio_index.py",
-        "node/records/store/records.py",
+        "node/records/intake/record_healing.py",
+        "node/records/store/record_rows.py",
+        "node/records/store/bodies.py",
         "node/records/store/scopes.py",
         "node/records/access/hourly_entry.py",
         "node/records/access/read.py",

@@ -11,10 +11,10 @@ import pytest
 
 from ledger.errors import StoreError
 from node.partners.held_segments import LAST_REPLICA_DAYS
-from node.records.store.erasures import ErasureJournal
+from node.records.store.erasure_journal import ErasureJournal
 from node.records.store.losses import Losses
 from node.records.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
-from node.service.folder import ERASURES_FILE, WRAPPING_KEYS_FILE
+from node.service.file_inventory import ERASURES_FILE, WRAPPING_KEYS_FILE
 from tests.support.canaries import ERASED, KEPT, ON, certificate, found_in
 from tests.support.decrypted import opened_by
 from tests.support.memory_ledger import HOUR
@@ -94,16 +94,17 @@ def test_a_copy_that_is_put_back_destroys_again_before_it_serves(
     assert numbers_in(with_old_log, folders(erased)[1]) == {KEPT}
 
 
-@pytest.mark.parametrize("is_loss_noted", [True, False])
+@pytest.mark.parametrize("is_paused", [True, False])
 def test_an_older_copy_of_the_keys_destroys_nothing_that_a_family_kept(
-    school: School, parent: Parent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_loss_noted: bool
+    school: School, parent: Parent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_paused: bool
 ) -> None:
     """The old keys open the family's request to erase, but not the withdrawal of that request.
 
-    The noted loss suspends the request. Without that, the row that does not open still protects the records.
+    The loss pauses the request. Without that pause, the row that does not open still protects the records.
     """
-    if not is_loss_noted:
-        monkeypatch.setattr(Losses, "note", lambda *_: None)
+    if not is_paused:
+        monkeypatch.setattr(Losses, "is_waiting", lambda *_: False)
+        monkeypatch.setattr(Losses, "suspended", lambda *_: set())
     asked = parent.ask("erase", kinds=["subject_result"], period="")
     assert isinstance(asked, dict) and school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     backup(school, tmp_path / "copy")
@@ -131,7 +132,7 @@ def test_a_copy_of_a_month_ago_opens_nothing_erased_with_todays_keys(erased: Sch
 
 
 def test_the_page_names_the_day_on_which_no_copy_opens() -> None:
-    page = resources.files("node.web").joinpath("wishes.js").read_text(encoding="utf-8")
+    page = resources.files("node.pages").joinpath("wishes.js").read_text(encoding="utf-8")
     assert f'"Gone from all backups by"), isAlone && dayText(daysAfter(last, {GONE_AFTER_DAYS}))' in page
     assert f"within {GONE_AFTER_DAYS} days, or within {LAST_REPLICA_DAYS} days" in page
 

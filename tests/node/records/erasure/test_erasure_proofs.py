@@ -12,7 +12,7 @@ from msgspec import structs
 
 from ledger import codec
 from ledger.errors import Malformed
-from ledger.records.erasure import Copy, ErasureProof, Knowledge, proven_records, slip_event
+from ledger.records.erasure import Copy, ErasureProof, KnownPortfolio, proven_records, slip_event
 from ledger.records.portfolio import portfolio_records
 from ledger.records.proven_grants import rights_among
 from ledger.records.record import Record, parse_record
@@ -34,7 +34,7 @@ class Erased:
     """The proof of an erasure, and what the clerk's computer knows."""
 
     proof: ErasureProof
-    known: Knowledge
+    known: KnownPortfolio
     grantors: set[bytes]
     marks: set[bytes]
 
@@ -74,7 +74,7 @@ def erase(office: OfficeStaff, *parents: Parent, days: int = 7) -> Erased:
     [proof] = proofs_for(office)
     card = node.own.sequencer.state.authority.card
     assert card is not None
-    known = Knowledge(
+    known = KnownPortfolio(
         ledger_id=office.school.agency.world.ledger_id,
         agency="district",
         record_schema=held.record_schema,

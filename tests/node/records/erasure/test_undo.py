@@ -10,7 +10,7 @@ import pytest
 
 from ledger import codec
 from node.own_log.gate import Cause, Gate
-from node.records.store.access_log import AccessJournal
+from node.records.store.access_journal import AccessJournal
 from tests.support.agencies import mark
 from tests.support.family_client import ask_family
 from tests.support.links import show

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from ledger.records import credential
+from ledger.records import open_badge
 from node.records.family.awards import Awards
-from node.turns import finish
+from node.scheduler import finish
 from tests.support.agencies import mark
 from tests.support.memory_ledger import HOUR, record
 from tests.support.school import ANNA, BORIS, CERTIFICATE, Parent, School, opened
@@ -70,7 +70,7 @@ def valid_bits(school: School, **headers: str) -> int:
     assert response.headers["Cache-Control"] == "no-store"
     packed = json.loads(response.body)["credentialSubject"]["encodedList"]
     return (
-        credential.LIST_SIZE
+        open_badge.LIST_SIZE
         - int.from_bytes(gzip.decompress(base64.urlsafe_b64decode(packed[1:] + "=="))).bit_count()
     )
 
@@ -129,10 +129,10 @@ def test_only_the_agencys_own_addresses_name_the_issuer(school: School, host: st
 
 def test_a_status_list_reads_the_same_from_both_ends_of_a_byte() -> None:
     """No two awards share a bit, however a wallet counts."""
-    places = [credential.place_of(number) for number in range(credential.LIST_PLACES)]
-    assert len({*places, *(place ^ 7 for place in places)}) == credential.LIST_SIZE
+    places = [open_badge.place_of(number) for number in range(open_badge.LIST_PLACES)]
+    assert len({*places, *(place ^ 7 for place in places)}) == open_badge.LIST_SIZE
     valid = places[::3]
-    packed = credential.status_list("", "", valid, ("", ""))["credentialSubject"]["encodedList"]
+    packed = open_badge.status_list("", "", valid, ("", ""))["credentialSubject"]["encodedList"]
     bits = gzip.decompress(base64.urlsafe_b64decode(packed[1:] + "=="))
     assert [place for place in places if not bits[place // 8] & 0x80 >> place % 8] == valid
     assert [place for place in places if not bits[place // 8] & 0x01 << place % 8] == valid

@@ -49,7 +49,9 @@ def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
     found = link.open()
     assert isinstance(found, dict) and (found["agency"], found["school"]) == ("district", "school-1")
     assert [seen["kind"] for seen in found["records"]] == ["subject_result"] and found["missing"] == 0
-    padded = crypto.open_sealed(crypto.Sealed.NAME, crypto.sealing_seed_of(link.signer), found["sealed_name"])
+    padded = crypto.open_sealed(
+        crypto.SealPurpose.NAME, crypto.sealing_seed_of(link.signer), found["sealed_name"]
+    )
     secret, name, *_ = codec.decode(padded[2 : 2 + int.from_bytes(padded[:2])])
     assert name == NAME and name_hash(name, secret).hex() == found["who"]
     school.restart()
@@ -339,7 +341,7 @@ def test_no_clerk_of_another_school_gives_a_certificate(office: OfficeStaff, sch
             who.ask("certificate", **asked)
         )
     asked |= terms(os.urandom(16), BORIS[2])
-    assert "can no longer be shown to others" in str(office.clerk.ask("certificate", **asked))
+    assert "the certificate cannot be made" in str(office.clerk.ask("certificate", **asked))
 
 
 def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(

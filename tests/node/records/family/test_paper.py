@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from ledger.crypto import SigningKey
-from ledger.governance.events import Grant, format_governance, scope_commitment
+from ledger.governance.public_records import Grant, format_governance, scope_commitment
 from ledger.origin import Place
 from ledger.records.paper import NEEDS_CONFIRMATION, paper_act, request_fault
 from ledger.records.portfolio import RecordAuthor, judge, portfolio_records
@@ -19,7 +19,7 @@ from ledger.records.rights import SLIP_DOMAIN, is_of_age
 from ledger.records.slip import slip_key
 from node.records.family import paper
 from node.records.family.families import record_of
-from node.records.store.records import StoredBody, StoredEntry
+from node.records.store.bodies import StoredBody, StoredEntry
 from pledger.protocol.signed_request import OfStaff, PortfolioNews, ask_news
 from pledger.protocol.submission import Submission
 from tests.support.agencies import mark, records_of

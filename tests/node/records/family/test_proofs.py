@@ -37,10 +37,6 @@ def test_a_saved_file_hashes_the_tree_of_an_entry_once(school: School, parent: P
     assert 63 <= tree_hashes() - before < 64 * 10
 
 
-def test_the_page_of_0_5_0_finds_an_empty_inventory(parent: Parent) -> None:
-    assert json.loads(save(parent))["inventory"] == []
-
-
 @pytest.mark.slow
 def test_a_file_does_not_say_to_whom_the_other_parent_shows_records(school: School) -> None:
     mother, father = two_parents(school)

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from ledger import codec
-from ledger.records.slip import share_mark, share_of
+from ledger.records.slip import share_of, share_tag
 from pledger.protocol.signed_request import (
     FAMILY_ANSWER_BYTES,
     FAMILY_REQUEST_BYTES,
@@ -115,7 +115,7 @@ def test_a_number_leads_to_one_child(region: SharingLedger) -> None:
     region.allow()
     other = opened(region.school.print_slip("boris"))
     share = share_of(NUMBER, region.school.agency.world.ledger_id, "district")
-    terms = TERMS | {"kinds": ["subject_result"], "share": share_mark(share)}
+    terms = TERMS | {"kinds": ["subject_result"], "share": share_tag(share)}
     for hour in (1, 2):
         assert other.ask("allow", **terms) == "node.unreadable"
         assert region.school.node.records.enter_journal(NOW_MS + hour * HOUR_MS).kept_back == 0

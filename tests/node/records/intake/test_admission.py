@@ -18,7 +18,7 @@ from ledger import codec, crypto
 from ledger.crypto import sealing_public_key
 from ledger.entry import DOMAIN, Entry, parse_header, records_root
 from ledger.errors import Malformed, StoreError
-from ledger.governance.events import Grant, format_governance, scope_commitment
+from ledger.governance.public_records import Grant, format_governance, scope_commitment
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.tlog.proof import parse_proof
@@ -59,7 +59,9 @@ def local(local: LocalAgency) -> LocalAgency:
 def submission_of(agency: Agency, entry: Entry, plain: Any, *, sealing: str = "sealing") -> bytes:
     """Return the bytes of a submission with any value as the sealed part."""
     sealed = crypto.seal(
-        crypto.Sealed.SUBMISSION, sealing_public_key(seed(f"{agency.name} {sealing}")), codec.encode(plain)
+        crypto.SealPurpose.SUBMISSION,
+        sealing_public_key(seed(f"{agency.name} {sealing}")),
+        codec.encode(plain),
     )
     return codec.encode([1, entry.header.raw, entry.signature, list(entry.bodies), sealed])
 
@@ -446,7 +448,7 @@ def test_garbage_is_a_client_error(local: LocalAgency, value: object) -> None:
     raw = _encodable(value)
     if raw is None:
         return
-    sealed = crypto.seal(crypto.Sealed.SUBMISSION, sealing_public_key(seed("district sealing")), raw)
+    sealed = crypto.seal(crypto.SealPurpose.SUBMISSION, sealing_public_key(seed("district sealing")), raw)
     entry = local.agency.enrol("boris").entry
     inside = codec.encode([1, entry.header.raw, entry.signature, [], sealed])
     for response in local.post(raw, inside, b"", raw * 3):

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.records.portfolio import Portfolio
 from ledger.records.record import Record
-from node.turns import finish
+from node.scheduler import finish
 from pledger.protocol.submission import Submission
 from tests.support.agencies import YEAR, mark
 from tests.support.forking_nodes import OWNER, SECOND, fork_with, late_branch, mend, pupils, restart, take

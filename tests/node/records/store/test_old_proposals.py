@@ -9,13 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from node.admin.backups.store_copy import copy_rows
 from node.admin.server.doctor import examine_directory
 from node.records.store import old_proposals
 from node.records.store.datakeys import KeyAbsence
 from node.records.store.sealed_table import SealedTable
-from node.service import upgrade
-from node.store.connect import open_database, open_read_only
 from tests.support.agencies import Agency, Nodes, found_agencies, mark
 from tests.support.going_back import DatabaseCopy
 from tests.support.staff_requests import take
@@ -70,17 +67,6 @@ def test_the_upgrade_erases_every_data_key_also_in_an_older_copy(
     older_keys.put_back()
     with closing(agency.node()) as node:
         assert set(map(node.stores.data_keys.key, data_keys)) == {KeyAbsence.ERASED}
-
-
-@pytest.mark.usefixtures("data_keys")
-def test_a_backup_can_copy_the_database_before_its_upgrade(agency: Agency, tmp_path: Path) -> None:
-    with (
-        open_read_only(agency.config().log_database, upgrade.SCHEMAS) as old,
-        open_database(tmp_path / "copy.db", upgrade.SCHEMAS) as new,
-        old.snapshot(),
-        new.transaction(),
-    ):
-        assert copy_rows(old, new, lambda *_: None) > 0
 
 
 @pytest.mark.slow

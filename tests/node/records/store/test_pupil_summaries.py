@@ -267,19 +267,19 @@ def test_a_summary_made_under_other_eras_is_not_believed(school: SummarySchool) 
     school.check_rows()
 
 
-def test_each_change_of_an_earlier_era_changes_the_mark_of_the_summaries(school: SummarySchool) -> None:
+def test_each_change_of_an_earlier_era_changes_the_revision_of_the_summaries(school: SummarySchool) -> None:
     enrol(school, "anna")
     school.begin_era()
     moved, store, first = school.node.contents.moved, school.node.stores.leaves, "test/district/1"
     assert moved is not None
-    marks = [moved.mark()]
+    revisions = [moved.revision()]
     with school.node.stores.database.transaction():
         store.open_branch(first, "late", start=2)
-        marks.append(moved.mark())
+        revisions.append(moved.revision())
         leaf = store.leaf(first, 2)
         store.append(first, [StoredLeaf(2, leaf, leaf_hash(leaf), None)], "late")
-        marks.append(moved.mark())
-    assert len(set(marks)) == 3
+        revisions.append(moved.revision())
+    assert len(set(revisions)) == 3
 
 
 def test_an_entry_of_another_branch_changes_by_what_the_next_is_judged(school: SummarySchool) -> None:

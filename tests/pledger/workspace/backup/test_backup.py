@@ -15,7 +15,7 @@ import pytest
 
 from ledger.errors import Malformed
 from node.records.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
-from node.turns import finish
+from node.scheduler import finish
 from pledger.protocol.messages import Unreachable
 from pledger.workspace.backup.file import BackupReader
 from pledger.workspace.pupils.privacy_notice import ModelNotice

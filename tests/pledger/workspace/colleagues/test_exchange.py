@@ -18,7 +18,7 @@ from ledger.records.record import Record
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.proof import TlogProof, format_proof
-from node.records.access.recovery import Recovery
+from node.records.access.refetch import Refetch
 from pledger.protocol.submission import Submission
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.colleagues.exchange import (
@@ -255,10 +255,10 @@ def test_a_colleague_with_a_log_key_plants_nothing(clerk: Clerk, colleague: Cler
     grant(clerk.agency, "teacher", role="subject_teacher", kinds=("attendance_summary",))
     before = everything_on(colleague)
     true = before[0]
-    honest_origin = Recovery.origin
+    honest_origin = Refetch.origin
 
     def take(invented: Record, by: str, *, is_signed: bool = True) -> int:
-        def origin(self: Recovery, asker: Author, _: bytes) -> dict[str, Any]:
+        def origin(self: Refetch, asker: Author, _: bytes) -> dict[str, Any]:
             answer = honest_origin(self, asker, true.records[0].hash)
             grants = self.access.grants_at(key(by).public_key, {UNIT})
             leaves = [[self.sequencer.leaf_at(placed.place).raw, scope] for placed, scope in grants]
@@ -266,7 +266,7 @@ def test_a_colleague_with_a_log_key_plants_nothing(clerk: Clerk, colleague: Cler
 
         file = ColleagueFile(entries=(with_forged_receipt(true, invented, by, is_signed=is_signed),))
         with at_work(colleague) as session, pytest.MonkeyPatch.context() as patch:
-            patch.setattr(Recovery, "origin", origin)
+            patch.setattr(Refetch, "origin", origin)
             return add_file(session, sealed(file, "district clerk", bytes.fromhex(colleague.key))).entries
 
     mark = record(subject_title="Invented")
@@ -289,7 +289,7 @@ def test_a_file_waits_until_the_node_can_show_its_authors_rights(
 ) -> None:
     look(clerk)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Recovery, "origin", lambda *_: None)
+        patch.setattr(Refetch, "origin", lambda *_: None)
         assert look(colleague) == 0
     assert "rights cannot be checked" in " ".join(capsys.readouterr().err.split()) and not marks(colleague)
     assert look(colleague) == 2

@@ -10,7 +10,7 @@ from unittest import mock
 import pytest
 
 from ledger import codec
-from ledger.crypto import Sealed
+from ledger.crypto import SealPurpose
 from ledger.errors import LedgerError
 from pledger.protocol.join_request import JOIN_DAYS
 from pledger.workspace.colleagues import greetings
@@ -135,7 +135,7 @@ def test_nobody_greets_without_the_code(clerk: Clerk, folder: Path) -> None:
     guessed = codec.dump({"code": "0000-0000-0000-0000-0000", "greeter": spy.signer.public_key})
     copied = codec.dump({"code": code, "greeter": clerk.signer.public_key})
     for forged in (guessed, copied, b"\xff"):
-        true.write_bytes(seal_signed(Sealed.GREETING, forged, spy.signer, reader))
+        true.write_bytes(seal_signed(SealPurpose.GREETING, forged, spy.signer, reader))
         assert look(new) == ["colleagues.file_refused"] and colleagues_of(new) == set()
     look(clerk, new)
     assert colleagues_of(new) == {clerk.key}
@@ -147,7 +147,7 @@ def test_only_the_owner_of_a_code_can_answer(clerk: Clerk, folder: Path) -> None
     type_code(clerk, folder, read_out(new))
     [greeting] = folder.glob("*.greeting")
     for proof in (*((person.home / "join.request").read_bytes() for person in (new, spy)), bytes(16), b""):
-        forged = seal_signed(Sealed.GREETING_ANSWER, proof, spy.signer, clerk.signer.public_key)
+        forged = seal_signed(SealPurpose.GREETING_ANSWER, proof, spy.signer, clerk.signer.public_key)
         greeting.with_suffix(".answer").write_bytes(forged)
         assert look(clerk) == ["colleagues.file_refused"] and colleagues_of(clerk) == set()
     look(new, clerk)

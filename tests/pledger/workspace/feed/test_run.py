@@ -168,7 +168,7 @@ def test_a_feed_is_not_asked_about_unread_columns(school: School) -> None:
     file = school.clerk.file("cup.csv", "local_id;Дата;ОУ;Статус\nM-001;01.10.2026;Лицей № 2;Призёр\n")
     saved = school.clerk.folder / "cup.json"
     options = ("--set=kind=contest_award", "--set=columns=exact", "--set=title=Cup")
-    school.clerk.type("import", file, *options, "--dry-run", "--save-reading", saved)
+    school.clerk.type("import", file, *options, "--set=ignore=C-D", "--dry-run", "--save-reading", saved)
     assert outcome(school.run(file, "--reading", saved, "--set=title=Cup")) == (1, 0, {})
     [award] = live_records(school.clerk, "contest_award")
     assert award.fields == {"title": "Cup", "date": "2026-10-01"}

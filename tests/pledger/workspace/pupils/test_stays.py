@@ -99,7 +99,7 @@ def left(clerk: Clerk) -> Clerk:
 
 def test_a_list_asks_about_a_leavers_namesake_and_then_signs_no_mark_twice(left: Clerk) -> None:
     importing = ("import", left.file("back.csv", BACK), *NOTICE)
-    assert '--set "enrol:p9=..." (7a-01: No' in " ".join(left.type(*importing, code=None).output.split())
+    assert "--set enrol:p9=... (7a-01: No" in " ".join(left.type(*importing, code=None).output.split())
     assert "a different number" in left.type(*importing, "--set", "enrol:p9=yes", code=4).output
     assert "p9" not in left.register().pupils
     left.type(*importing, "--set", "enrol:p9=7a-01")

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import LedgerError
-from ledger.governance.events import Revoke
+from ledger.governance.public_records import Revoke
 from ledger.log.leaf import parse_leaf
 from ledger.verify.bookmark import bookmark_of
 from ledger.verify.ledger import quiet

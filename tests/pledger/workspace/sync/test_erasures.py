@@ -19,7 +19,7 @@ from ledger.records.requests import PAPER
 from ledger.records.slip import family_key, slip_key
 from node.records.access.read import RecordAccess
 from node.records.erasure.erasure_proofs import ErasureProofs
-from node.records.store.records import BodyStore
+from node.records.store.bodies import BodyStore
 from node.records.sync.staff_questions import StaffQuestions
 from pledger.workspace.families.forms import countersign, enter, find_waiting
 from pledger.workspace.families.slips import make_slips

@@ -30,7 +30,7 @@ from pledger.workspace.store.database import DATABASE_FILE, writing
 from pledger.workspace.store.folder import Target
 from pledger.workspace.store.outbox import Outbox, OutboxEntry, accepted
 from pledger.workspace.sync.delivery import sign_records
-from pledger.workspace.sync.places import read_cards
+from pledger.workspace.sync.receipt_checks import read_cards
 from pledger.workspace.sync.receipts import Renewal, renew
 from tests.support.damaged_bytes import flipped
 from tests.support.memory_ledger import Log, World, key, record, seed

@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from ledger.records.credential import parse_award
+from ledger.records.open_badge import parse_award
 from node.admin.staff.grants import open_agency
 from pledger.protocol.invitation import invitation_to
 from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import Clerk, exchange, grant
 from tests.support.memory_ledger import key
-from tests.support.operator_commands import answer_to, grant_by_command, say, write_secret
+from tests.support.operator_commands import accept, answer_to, grant_by_command, say, write_secret
 from tests.support.rest import at_rest
 from tests.support.town import AWARD, NAMES, Town
 
@@ -108,9 +108,21 @@ def check_proofs(town: Town, clerk: Clerk, early: Path, late: Path) -> None:
     assert clerk.ask("verify", early, *keys)["verdict"] == "verified"
     told = clerk.type("verify", late, *keys, "--lang", "ru").stdout
     assert told.startswith("ПРОВЕРЕНО: ") and "эту запись внесло" in told
-    assert "Не доказано: " in told and "о каком ученике идёт речь" in told
+    assert "Не доказано: " in told and "чья это запись" in told
     cosigners = parse_award(late.read_bytes())[0].count(b"/witness ")
     assert cosigners == len(NAMES) and parse_award(early.read_bytes())[0].count(b"/witness ") <= 1
+
+
+def test_lost_entries_that_the_node_now_refuses_are_told_once_and_fail_the_command(town: Town) -> None:
+    clerk = clerk_in(town)
+    clerk.enrol()
+    at_rest(town.nodes)
+    with town.losing():
+        for pupil in ("7a-01", "7a-02"):
+            clerk.type("append", *AWARD, "--pupil", pupil)
+    accept(town.district, town.district.revoke())
+    said = clerk.type("outbox", "send", code=4).stderr
+    assert said.count("refuses it now") == 1 and "the same applies to 1 more entry" in said
 
 
 def test_entries_that_a_restored_node_lost_are_sent_again(town: Town) -> None:
@@ -130,7 +142,8 @@ def test_entries_that_a_restored_node_lost_are_sent_again(town: Town) -> None:
     shown = clerk.ask("show", first["entry_id"])
     assert shown["receipt"]["index"] == shown["earlier_receipts"][0]["index"] + 1
     assert (
-        "an earlier receipt belongs to a conflicting history" in clerk.type("show", first["entry_id"]).stdout
+        "an earlier receipt is evidence of a conflicting history"
+        in clerk.type("show", first["entry_id"]).stdout
     )
     assert town.times_recorded(clerk)["private"] == 2
     at_rest(town.nodes)
@@ -187,6 +200,7 @@ def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> N
         [stored] = clerk.entries()
     grant(town.district, "somebody")
     again = answer_to(town.district, stored.submission)
+    at_rest(town.nodes)  # only a certified entry counts as sent once the nodes are gone
     said = clerk.type("outbox", "send")
     assert f"entry {stored.entry_id.hex()[:16]} conflicts with its earlier" in said.stderr
     shown: dict[str, Any] = clerk.ask("show", stored.entry_id.hex())

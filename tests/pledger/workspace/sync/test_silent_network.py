@@ -10,8 +10,7 @@ import pytest
 
 from pledger.client import http_client, http_exchange
 from pledger.client.http_client import HttpClient
-from pledger.protocol.messages import NoConnection, Request, Response, TooSlow
-from pledger.protocol.procedures import fetch_json
+from pledger.protocol.messages import NoConnection, Request, Response, TooSlow, fetch_json
 from pledger.protocol.signed_request import REQUESTS_PATH
 from tests.support.clerks import NOTICE, ROSTER, Clerk
 from tests.support.ports import free_ports

@@ -1,0 +1,73 @@
+"""Makes the operator of a new agency the clerk of an organisation, for ``init`` and ``join``."""
+
+from __future__ import annotations
+
+import datetime
+from dataclasses import dataclass
+from pathlib import Path
+
+from cli.commands.agency.agency_prompts import node_passphrase
+from cli.commands.agency.new_agency import ask_name
+from cli.terminal.options import now
+from cli.terminal.prompts import take_passphrase, warn_of_cloud
+from ledger.schema.record_types import RecordSchema, has_classes
+from node.admin.membership.founding import (
+    FIRST_ROLE,
+    FirstClerk,
+    end_of_school_year,
+    open_first_workspace,
+)
+from node.admin.staff.grants import ALL_KINDS, changed_about, scope_for
+from node.directory.config import Config
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.workspace.store.folder import check_unit
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SchoolOptions:
+    """The workspace and the organisation that the operator has named."""
+
+    home: Path
+    code: str | None
+    title: str | None = None
+    town: str | None = None
+    telephone: str | None = None
+    until: datetime.date | None = None
+
+
+def plan_clerk(school: SchoolOptions, record_schema: RecordSchema) -> FirstClerk:
+    """Ask for the school, and return the clerk's rights there; raise `Usage` for an invalid answer."""
+    default = say("School 1") if has_classes(record_schema.kinds) else say("Office 1")
+    code, title = ask_name(say("Name of the organisation"), school.code, school.title, default)
+    about = changed_about(None, title, school.town, school.telephone)
+    today = now().date()
+    if school.until is not None and school.until < today:
+        raise Usage("--until {day} is in the past", school.until)
+    warn_of_cloud(school.home)
+    scope = scope_for(
+        record_schema, FIRST_ROLE, ALL_KINDS, unit=check_unit(code), is_issuer=False, about=about
+    )
+    return FirstClerk(home=school.home, scope=scope, valid_until=school.until or end_of_school_year(today))
+
+
+def clerk_passphrase(home: Path, passphrase_file: Path | None) -> str:
+    """Return the passphrase of the clerk's new key. A person is asked only once."""
+    return take_passphrase(passphrase_file, say("the new staff key in {home}", home), is_new=True)
+
+
+def make_clerk(
+    config: Config, clerk: FirstClerk, passphrase_file: Path | None, node_passphrase_file: Path | None
+) -> None:
+    """Create the clerk's workspace, and grant its key. After an error, call this again."""
+    passphrase = clerk_passphrase(clerk.home, passphrase_file)
+    open_first_workspace(
+        config, clerk, passphrase, node_passphrase(config.directory, node_passphrase_file), now()
+    )
+
+
+def clerk_lines(clerk: FirstClerk | None) -> list[str]:
+    """Return the line that states the clerk's rights, if there is a clerk."""
+    if clerk is None:
+        return []
+    return [say("You are the clerk of {unit} until {day}.", unit=clerk.scope.unit, day=clerk.valid_until)]

@@ -1,0 +1,261 @@
+// Creates, lists, sends and disables links.
+//
+// A link over several slips is an ordinary link at each slip's node. The first link has the list of the others, its
+// parts, sealed for the reader. It also has a note, sealed for the family: [label, secret, parts].
+
+/* global hex, joined -- bytes.js */
+/* global el, flat -- elements.js */
+/* global problemText, Wrong -- frame.js */
+/* global isShownByLinks -- link_form.js */
+/* global done, go, goHome, shownChild, sure, to -- navigation.js */
+/* global PAGE_URL, ask -- nodes.js */
+/* global button, buttons, heading, icon, paragraphs, row, section, soft, unique -- parts.js */
+/* global isPaused -- paused.js */
+/* global Problem -- problem.js */
+/* global random -- protocol.js */
+/* global stateNote -- record_page.js */
+/* global agencyTitle, isMark -- records.js */
+/* global linkKey, openPadded, sealPadded -- secrets.js */
+/* global isShowingForbidden -- shares.js */
+/* global decides, loadRecords, recordsOf, schoolOf, slips, slipsOf -- slips.js */
+/* global dayText, n, t, translated, yearText -- words.js */
+/* exported confirmEnd, linkSummary, linksOf, makeLink, sealNotesAgain, visitLinks */
+
+async function makeLink({label, until, parts}) {
+  const [first, ...others] = parts.map((part) => Object.assign({secret: random(16)}, part));
+  const listed = others.map(({slip, secret}) => [slip.seen.agency, secret]);
+  const noted = others.map(({slip, secret}) => [slip.seen.agency, secret, slip.number]);
+  const sent = [];
+  try {
+    for (const part of [...others, first]) {
+      sent.push(part);
+      await (part === first
+        ? sendLink(part, until, {listed, note: [label, first.secret, noted]})
+        : sendLink(part, until, {partOf: first.slip.seen.who}));
+    }
+  } catch (problem) {
+    sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has a leftover part's secret
+    if (!(problem instanceof Problem) || problem.code === "too_long") throw problem; // no school's fault
+    throw new Wrong(t("The link was not created.") + " " + schoolOf(sent.pop().slip) + ": " + problemText(problem));
+  }
+  await Promise.all(parts.map(({slip}) => loadRecords(slip).catch(() => null)));
+  const key = (await linkKey(first.secret)).publicKey;
+  const records = flat(parts.map((part) => part.records));
+  const made = {slip: first.slip, key, label, secret: first.secret, until, openings: 0};
+  const older = (await linksOfChild()).filter((link) => hex(link.key) !== hex(key));
+  goHome(() => [
+    heading(t("Your link is ready")),
+    linkCard(made, contentsText(records)),
+    section(t("Your other links"), older.map(linkRow))
+  ]);
+}
+
+// Makes a link at one node. A part has only `partOf`: the hash of the name on the slip of the first link.
+async function sendLink({slip, records, name, nameSecret, secret}, until, {listed = [], note = [], partOf = ""}) {
+  const key = await linkKey(secret);
+  await ask(slip.node, slip.key, "link", {
+    key: key.publicKey,
+    sealed_name: await sealPadded("name", key, [nameSecret, name, listed, partOf]),
+    note: await sealPadded("note", slip.key, note),
+    records: joined(...records.map(({record}) => record)),
+    until: Date.parse(until) / 86400000,
+    is_part: partOf ? 1 : 0
+  });
+}
+
+async function endAt(slip, secret) {
+  await ask(slip.node, slip.key, "end_link", {key: (await linkKey(secret)).publicKey});
+}
+
+// Returns a slip's links that have not ended, each with `slip`, `partKeys` and its note: `label`, `secret` and `parts`.
+function linksOf(slip) {
+  const opened = async (link) => {
+    const [label, secret, parts = []] = link.by_school || link.is_part ? [] : await openPadded("note", slip.key, link.note);
+    const partKeys = await Promise.all(parts.map(async ([, partSecret]) => hex((await linkKey(partSecret)).publicKey)));
+    return Object.assign({slip, label, secret, parts, partKeys}, link);
+  };
+  return Promise.all(slip.seen.links.map(opened));
+}
+
+// Returns the links of the child that is shown. A part is listed only if its first link is not.
+async function linksOfChild() {
+  const links = flat(
+    await Promise.all(
+      slipsOf(shownChild)
+        .filter((slip) => slip.seen)
+        .map(linksOf)
+    )
+  );
+  const covered = flat(links.map(({partKeys}) => partKeys));
+  return links.filter(({key}) => !covered.includes(hex(key)));
+}
+
+// Seals the notes of links to the key of the slip's new digits.
+async function sealNotesAgain(slip, links) {
+  for (const {key, label, secret, parts} of links.filter((link) => link.secret)) {
+    await ask(slip.node, slip.key, "link", {key, note: await sealPadded("note", slip.key, [label, secret, parts])});
+    slip.asked = "link";
+  }
+}
+
+async function visitLinks() {
+  await Promise.all(
+    slipsOf(shownChild)
+      .filter((slip) => slip.seen)
+      .map((slip) => loadRecords(slip).catch(() => null))
+  );
+  const links = await linksOfChild();
+  go(() => [
+    heading(t("Your links and certificates")),
+    links.length ? section("", links.map(linkRow)) : paragraphs(t("You have no active links."))
+  ]);
+}
+
+// A certificate of a single achievement is named after it, because a person can hold many.
+function linkTitle({slip, records, label, by_school, is_part}) {
+  if (by_school) {
+    const only = records.length === 1 && slip.seen.records.find(({record}) => hex(record) === hex(records[0]));
+    return flat([t("Official certificate"), only && only.fields.title]).join(": ");
+  }
+  return is_part ? t("Records included in a link that was made with another slip") : label || t("Link");
+}
+
+function linkFacts({slip, until, openings, is_part}) {
+  return t("Until {day}", {day: dayText(until)}) + " · " + (is_part ? schoolOf(slip) : openingsText(openings));
+}
+
+// Says why a link or a part does not open; false if it opens.
+function stoppedText({slip, key}) {
+  if (isShowingForbidden(slip)) return t("Disabled while the restriction on showing the records applies");
+  return (slip.seen.waits || isPaused(slip, "link", key)) && t("Paused");
+}
+
+// Returns how many records of a link or a part a visitor sees.
+function shownCount(link) {
+  const {slip, records, stolen = []} = link;
+  const shown = new Set(slip.seen.records.filter((record) => isShownByLinks(slip, record)).map(({record}) => hex(record)));
+  stolen.forEach((name) => shown.delete(hex(name)));
+  return stoppedText(link) ? 0 : records.filter((name) => shown.has(hex(name))).length;
+}
+
+// Returns a warning unless a visitor sees all that the link was made to show.
+function linkWarning(link) {
+  if (stoppedText(link)) return stateNote(stoppedText(link));
+  const known = withParts(link);
+  const unchecked = link.parts.filter(([, , number]) => !loadedSlip(number));
+  if (!unchecked.length && !known.some(shownCount)) return stateNote(t("None of the chosen records can be shown any more."));
+  const hasEndedPart = known.length + unchecked.length < 1 + link.parts.length;
+  const lacksRecords = hasEndedPart || known.some((part) => shownCount(part) < part.records.length);
+  const advice = ([agency]) => t("To check the part at {agency}, open its slip on this page.", {agency: agencyTitle(agency)});
+  return flat([lacksRecords && t("Some of the chosen records are no longer shown."), unchecked.map(advice)]).map(stateNote);
+}
+
+function linkSummary(link) {
+  return [el("b", {}, linkTitle(link)), linkWarning(link), soft(contentsText(recordsIn(link))), soft(linkFacts(link))];
+}
+
+function openingsText(count) {
+  if (count > 1) return t("opened {count} times", {count});
+  return count ? t("opened once") : t("not opened yet");
+}
+
+function linkRow(link) {
+  return row([el("b", {}, linkTitle(link)), linkWarning(link), soft(linkFacts(link))], () => {
+    const end = decides(link.slip) && buttons(button(t("Disable the link"), to(confirmEnd, link)));
+    go(() => [heading(linkTitle(link)), linkWarning(link), linkCard(link, contentsText(recordsIn(link))), end]);
+  });
+}
+
+// Returns a link and its parts, as far as the page has them.
+function withParts(link) {
+  const all = flat(slips.map((slip) => slip.seen && slip.seen.links.map((listed) => Object.assign({slip}, listed))));
+  return [link, ...all.filter(({key}) => link.partKeys.includes(hex(key)))];
+}
+
+function loadedSlip(number) {
+  return slips.find((slip) => slip.number === number && slip.seen);
+}
+
+function recordsIn(link) {
+  const names = flat(withParts(link).map(({records}) => records.map(hex)));
+  return recordsOf(shownChild)
+    .map(({record}) => record)
+    .filter((record) => names.includes(hex(record.record)));
+}
+
+function contentsText(records) {
+  const size = records.filter((record) => !isMark(record)).length;
+  const years = unique(records.filter(isMark).map(({period}) => yearText(period)))
+    .sort()
+    .join(", ");
+  return flat([size && t("Achievements: {size}.", {size}), years && t("Marks of {year}", {year: years}) + "."]).join(
+    " "
+  );
+}
+
+function linkCard(link, contents) {
+  const about = el("div", {}, el("b", {}, linkTitle(link)), soft(contents), soft(linkFacts(link)));
+  return el(
+    "div",
+    {class: "card pad stack"},
+    about,
+    link.secret && waysToSend(link)
+  );
+}
+
+// The address is sent alone, without the child's name. Printing is left to /check, whose address has no slip in it.
+function waysToSend({slip, secret}) {
+  const url = slip.node.url + "check#" + hex(secret);
+  const mayFollow = !slip.isFormer || slip.node.url === PAGE_URL; // a click tells a node whether it shares this page's domain
+  const address = el("p", {class: "soft address"}, url.slice(0, -32), el("wbr", {}), url.slice(-32));
+  const send = () => navigator.share({url}).catch((error) => error.name === "AbortError" || copy());
+  const copy = () => {
+    getSelection().selectAllChildren(address);
+    if (!document.execCommand("copy"))
+      throw new Wrong(t("Your browser blocked copying. Copy the highlighted address yourself."));
+    copyButton.textContent = "";
+    copyButton.append(icon("tick"), t("Copied"));
+  };
+  const copyButton = button(t("Copy"), copy);
+  const printLink = el(
+    "a",
+    {class: "button", href: url, target: "_blank", rel: "noopener noreferrer"},
+    icon("print"),
+    t("Print")
+  );
+  return [
+    navigator.share && buttons(button([icon("share"), t("Send")], send, "main")),
+    buttons(copyButton, mayFollow && printLink),
+    !mayFollow && soft(t("To print, copy the address and open it in a new tab.")),
+    address
+  ];
+}
+
+function confirmEnd(link) {
+  const text = n("Anyone who opens the link will see that it can no longer be checked.");
+  const pairs = [[t("What"), linkTitle(link)]];
+  const warning = translated(text) + " " + t("You cannot undo this. Copies that people have saved stay with them.");
+  return sure(link.slip, t("Disable this link?"), pairs, warning, t("Disable the link"), async () => {
+    await ask(link.slip.node, link.slip.key, "end_link", {key: link.key});
+    if (link.slip.seen.paused) link.slip.asked = "end_link"; // the first page may have nothing left to confirm
+    const parts = await Promise.all(link.parts.map(endPart));
+    const stillWorks = (agency) =>
+      t(
+        "People who opened the link earlier may still see the records at {agency}. Open the slip for those records, and disable that part of the link under “Your links and certificates”.",
+        {
+          agency: agencyTitle(agency)
+        }
+      );
+    done(() => [t("The link is disabled"), translated(text), flat(parts).map(stillWorks)]);
+  });
+}
+
+// Ends a part; returns its agency if that was not possible. A former school is not contacted for this.
+async function endPart([agency, secret, number]) {
+  const slip = loadedSlip(number);
+  if (!slip) return agency;
+  return endAt(slip, secret).then(
+    () => null,
+    (problem) => (/ended|stolen/.test(problem.code) ? null : agency)
+  );
+}

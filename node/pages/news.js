@@ -1,0 +1,200 @@
+// Shows at the top of the first page what the family has to know or to decide, and what is new.
+
+/* global hex -- bytes.js */
+/* global el, flat -- elements.js */
+/* global to -- navigation.js */
+/* global button, buttons, grouped, heading, note, paragraphs, row, section, soft, unique -- parts.js */
+/* global pausedTasks -- paused.js */
+/* global askerText, kindsText, lineOf, recordRow -- record_page.js */
+/* global whoLooked, whoText -- shares.js */
+/* global decides, recordOf, schoolOf, slips -- slips.js */
+/* global agree, hiddenBy, undo, wishText -- wishes.js */
+/* global capital, dayOf, dayText, has, hourText, n, t, titleOf, translated -- words.js */
+/* exported causeText, folded, news, notices, restores */
+
+// A family has been handed the notice, and knows which class the child is in.
+const NEVER_NEW = ["notice", "enrolment"];
+const CAUSES = {
+  restore: n("The server was restored from a copy on {day}."),
+  rollback: n("On {day}, the database on the server went back to an earlier state."),
+  fork: n("A fault on the server was repaired on {day}."),
+  keys: n("On {day}, the server lost the keys to some of its records."),
+  repair: n("The history of records on the server was repaired on {day}.")
+};
+
+// Draws the first two notices, and folds the rest. Those with something to press come first.
+function folded(...some) {
+  const all = flat(some);
+  const tasks = all.filter((notice) => notice.querySelector("button"));
+  const [first, second, ...rest] = unique([...tasks, ...all]);
+  const summary = el("summary", {}, t("More notices: {number}", {number: rest.length}));
+  return [first, second, rest.length > 0 && el("details", {class: "stack"}, summary, rest)];
+}
+
+// Returns the notices of a child's slips. Slips whose nodes have had the same loss share one notice of it.
+function notices(ofChild) {
+  const troubled = ofChild.filter(({seen}) => seen && (seen.waits || lossesOf(seen).length));
+  const event = ({seen}) => lossesOf(seen).map(causeText).pop();
+  return [grouped(troubled, event).map(lossNotice), ofChild.map(noticesOf)];
+}
+
+function whose(...some) {
+  return slips.length > 1 && el("strong", {}, some.map(schoolOf).join(", "));
+}
+
+function noticesOf(slip) {
+  const {seen, problem} = slip;
+  if (!seen) {
+    if (problem && problem.code === "node.damaged") {
+      const agency = schoolOf(slip);
+      return note("wait", t("{agency} cannot show its records now, because data on the server is damaged.", {agency}));
+    }
+    const isSilent = problem && !/waits|ended|stolen/.test(problem.code);
+    return (
+      isSilent && note("wait", t("{agency} did not answer, so its records are missing.", {agency: schoolOf(slip)}))
+    );
+  }
+  const left = t(
+    "The organisation's agency has left the ledger. Nothing new is recorded, and you cannot share records or create links. You can still read, dispute, restrict and erase records, and undo your requests."
+  );
+  return [
+    seen.has_left && note("wait", whose(slip), paragraphs(left)),
+    !seen.waits && [wishesToErase(slip), shorterRetention(slip)]
+  ];
+}
+
+// Returns the losses that a node reports, the newest last.
+function lossesOf({restores, paused}) {
+  return flat([restores, paused]);
+}
+
+// Says what the family has to do after a loss, and then why.
+function lossNotice([cause, some]) {
+  const waits = t(
+    "Viewing, sharing and erasing records are paused for a few days. You can still restrict the records and undo your sharing or erasure requests."
+  );
+  const safe = t("Your results and awards are safe: the server has checked that none is missing.");
+  return note(
+    "wait",
+    whose(...some),
+    pausedTasks(some),
+    paragraphs(
+      repeatText(flat(some.map(({seen}) => seen.restores))),
+      some.some(({seen}) => seen.waits) && waits,
+      cause && flat([cause, some.every(({isWhole}) => isWhole) && safe]).join(" ")
+    )
+  );
+}
+
+// Says why a node may have lost data. A loss that was stored before release 0.5.0 has no reason.
+function causeText({on, reason}) {
+  const text = has(CAUSES, reason) ? CAUSES[reason] : n("The server was restored or repaired on {day}.");
+  return translated(text, {day: dayText(on)});
+}
+
+// Asks the family to repeat its recent requests, which may be lost. The node cannot know which.
+function repeatText(losses) {
+  if (!losses.length) return null;
+  const [since] = losses.map((loss) => loss.since).sort();
+  return since
+    ? t("Any changes that you made here since {day} may have been lost. Please make them again.", {day: dayText(since)})
+    : t("Any changes that you made here earlier may have been lost. Please make them again.");
+}
+
+// Returns the notice of a loss for a slip that is not opened yet.
+function restores(state) {
+  const losses = lossesOf(state);
+  return losses.length > 0 && note("wait", paragraphs(repeatText(losses), losses.map(causeText).pop()));
+}
+
+// Lists the other parent's erasure requests, which destroy nothing until this slip agrees.
+function wishesToErase(slip) {
+  const {records, key} = slip.seen;
+  const standing = records.filter((wish) => wish.kind === "request" && wish.state === "live" && !wish.is_suspended);
+  const agreed = flat(standing.filter((wish) => wish.asked_by === key.slip).map(({fields}) => fields.kinds));
+  const waitsForUs = (wish) => {
+    const hidden = hiddenBy(slip, wish);
+    return hidden && !hidden.destroyed_on && !wish.fields.kinds.every((kind) => agreed.includes(kind));
+  };
+  return (decides(slip) ? standing.filter(waitsForUs) : []).map((wish) => {
+    const values = {who: capital(askerText(slip, wish.asked_by)), kinds: kindsText(wish.fields.kinds)};
+    const answers = buttons(button(t("Agree"), to(agree, slip, wish)), button(t("Keep them"), to(undo, slip, wish)));
+    return note(
+      "wait",
+      whose(slip),
+      paragraphs(t("{who} has asked to erase: {kinds}. Nothing will be destroyed unless you agree.", values)),
+      answers
+    );
+  });
+}
+
+// Warns that the agencies are shortening a retention period, while the family can still save them.
+function shorterRetention(slip) {
+  const lines = slip.seen.shorter_retention.map(({kind, months_before, months_after, after}) =>
+    t("{kind}: the retention period is being reduced from {before} months to {now}. Older records will be destroyed after {day}.", {
+      kind: titleOf("kind", kind),
+      before: months_before,
+      now: months_after,
+      day: dayText(after)
+    })
+  );
+  return lines.length > 0 && note("wait", whose(slip), paragraphs(lines, t("Save the records that you want to keep.")));
+}
+
+function news(open) {
+  return section("", open.map(newsOf), "news");
+}
+
+// Returns what has come since the slip's last visit before today.
+function newsOf(slip) {
+  const {visits, today, records, looks, key} = slip.seen;
+  const lastVisit = visits.filter((hour) => dayOf(hour) < today).pop();
+  if (!lastVisit) return [];
+  const isNew = (record) => record.on >= dayOf(lastVisit) && !record.was_seen && !NEVER_NEW.includes(record.kind);
+  const fresh = records.filter((record) => isNew(record) && record.state === "live" && record.asked_by !== key.slip);
+  const recent = looks.filter(({hour}) => hour >= lastVisit).sort((one, other) => other.hour - one.hour);
+  const newsRow = (title, text, pressed) => row([el("b", {}, title), soft(text)], pressed);
+  const ofKind = ([kind, some]) => {
+    const title = t("New: {what}", {what: titleOf("kind", kind)});
+    const text =
+      some.length > 3
+        ? t("New records: {size}", {size: some.length})
+        : some.map((record) => newLine(slip, record)).join("; ");
+    return newsRow(
+      title,
+      text,
+      to(() => [
+        heading(title),
+        section(
+          "",
+          some.map((record) => recordRow(slip, record))
+        )
+      ])
+    );
+  };
+  return [
+    fresh
+      .filter(({asked_by}) => asked_by)
+      .map((wish) => newsRow(capital(askerText(slip, wish.asked_by)), wishText(slip, wish))),
+    grouped(
+      fresh.filter(({asked_by}) => !asked_by),
+      ({kind}) => kind
+    ).map(ofKind),
+    grouped(recent, whoText).map(([who, [{hour, outcome}]]) =>
+      newsRow(t("Who looked") + ": " + who, hourText(hour) + ", " + titleOf("outcome", outcome), to(whoLooked, slip))
+    )
+  ];
+}
+
+// Says in words what the school answered or corrected.
+function newLine(slip, record) {
+  const about = record.kind === "reply" && recordOf(slip, record.fields.target);
+  if (about)
+    return t("{record}: the organisation has replied that the record is correct. If you disagree, ask to see the original, such as the mark book.", {
+      record: lineOf(about)
+    });
+  const old = recordOf(slip, hex(record.replaces));
+  return old
+    ? t("{record}: the organisation has corrected it. Before: {old}", {record: lineOf(record), old: lineOf(old)})
+    : lineOf(record);
+}

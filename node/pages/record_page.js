@@ -1,0 +1,214 @@
+// Shows one record to the family: its fields, its state, who recorded it, and by which law.
+
+/* global WORDS -- page.py */
+/* global hex -- bytes.js */
+/* global el, flat -- elements.js */
+/* global saveAward -- files.js */
+/* global coverHeading -- frame.js */
+/* global choiceName, mayShow -- link_form.js */
+/* global to -- navigation.js */
+/* global facts, grouped, heading, note, paragraphs, row, section, soft -- parts.js */
+/* global shareButton -- portfolio.js */
+/* global agencyTitle, columnOf, columnsOf, isAchievement, isExpired, isMark, levelText, organisationTitle,
+   ownDetails, ownFields, ownValue, resultOf, soleAgencyText -- records.js */
+/* global childName, decides, schoolOf -- slips.js */
+/* global dispute, erasureStatus, hideOrErase -- wishes.js */
+/* global capital, dayText, has, n, numberText, t, titleOf, translated, yearText -- words.js */
+/* exported askerText, kindsText, lineOf, recordPage, recordRow, stateNote, stateNotes, statesOf, subjectPage,
+   valueOfMark, valueText, wrongFieldText */
+
+const LINES = ["title", "category", "result", "awarded_by", "document_no", "subject_title"];
+// The fields that distinguish records of the same kind, in reading order.
+const SUMMARY_FIELDS = (
+  "result title category subject_title term class_level type kinds value present exit_type purpose reason_code " +
+  "wrong_field right scope date shown_on received_on from"
+).split(" ");
+const SHORT_LABELS = {category: n("Category"), document_no: n("Document")};
+const STATES = {corrected: n("was corrected later"), withdrawn: n("was withdrawn")};
+
+function fieldTitle(name) {
+  if (has(SHORT_LABELS, name)) return translated(SHORT_LABELS[name]);
+  return titleOf("label", name).replace(/_/g, " ");
+}
+
+function kindsText(kinds) {
+  return kinds.map((kind) => titleOf("kind", kind)).join("; ");
+}
+
+// Returns a field's value in words; "" for hashes and the codes of schools, which tell a parent nothing.
+function valueText(name, value, fields = {}) {
+  if (LINES.includes(name)) return String(value);
+  if (ownFields({fields}).includes(name)) return ownValue(value);
+  if (
+    value === null ||
+    value instanceof Uint8Array ||
+    /^[0-9a-f]{32,}$/.test(value) ||
+    /^(org_id|from_org)$/.test(name)
+  )
+    return "";
+  if (Array.isArray(value)) return value.map((item) => valueText(name, item, fields)).join("; ");
+  if (typeof value === "object")
+    return Object.keys(value)
+      .map((key) => fieldTitle(key) + ": " + valueText(key, value[key], value))
+      .join(", ");
+  if (name === "recipient") return agencyTitle(value);
+  if (name === "value") return valueOfMark(value, fields.scale);
+  if (/^\d{4}-\d\d-\d\d$/.test(value)) return dayText(value);
+  if (name === "wrong_field") return wrongFieldText(value);
+  return titleOf(name === "kinds" ? "kind" : name, value);
+}
+
+function wrongFieldText(name) {
+  return titleOf(has(WORDS.titles.wrong_field, name) ? "wrong_field" : "label", name);
+}
+
+function valueOfMark(value, scale) {
+  if (scale === "ru5") return value + " (" + titleOf("value", value) + ")";
+  return scale === "pass_fail" ? titleOf("value", value) : value;
+}
+
+// Returns a record of any kind in a line. A kind that is newer than this page shows its first fields.
+function lineOf({kind, fields}) {
+  const said = (names) => names.filter((name) => has(fields, name) && valueText(name, fields[name], fields));
+  const known = said(SUMMARY_FIELDS);
+  const texts = (known.length ? known : said(Object.keys(fields))).slice(0, 3).map((name) => {
+    const isPlain = known.length && typeof fields[name] !== "number" && name !== "right";
+    return (isPlain ? "" : fieldTitle(name) + ": ") + valueText(name, fields[name], fields);
+  });
+  return flat([texts, ownDetails({fields})]).join(" · ") || titleOf("kind", kind);
+}
+
+function statesOf(slip, record) {
+  const {state, disputed, answered_on, is_hidden} = record;
+  const answer =
+    answered_on && t("disputed; the organisation replied on {day} that the record is correct", {day: dayText(answered_on)});
+  return flat([
+    has(STATES, state) && translated(STATES[state]),
+    state === "live" && isExpired(record, slip.seen.today) && t("has expired"),
+    disputed && (answer || t("disputed")),
+    is_hidden && erasureStatus(slip, record)
+  ]);
+}
+
+function stateNote(text) {
+  return el("span", {class: "state"}, text);
+}
+
+function stateNotes(slip, record) {
+  return statesOf(slip, record).map(stateNote);
+}
+
+function recordRow(slip, record) {
+  return row([lineOf(record), soft(yearText(record.period)), stateNotes(slip, record)], to(recordPage, slip, record));
+}
+
+function subjectPage(slip, subject, period) {
+  const marks = slip.seen.records.filter(
+    (mark) => isMark(mark) && mark.fields.subject_title === subject && mark.period === period
+  );
+  const order = columnsOf(marks);
+  marks.sort((one, other) => order.indexOf(columnOf(one)) - order.indexOf(columnOf(other)));
+  return marks.length === 1
+    ? recordPage(slip, marks[0])
+    : [
+        heading(subject),
+        section(
+          "",
+          marks.map((mark) => recordRow(slip, mark))
+        )
+      ];
+}
+
+function rightsRows(slip, record, mayShare) {
+  const stands = record.state === "live" && !record.asked_by && !record.is_hidden;
+  const forWallet = [t("Save for a wallet (Open Badges)"), soft(t("The file names the organisation."))];
+  return [
+    stands && !record.disputed && row(t("Something here is wrong"), to(dispute, slip, record)),
+    row(t("Who may read this record, and under which law"), to(lawPage, slip, record)),
+    mayShare && row(forWallet, () => saveAward(slip, record)),
+    decides(slip) && row(t("Hide or erase records"), to(hideOrErase, slip))
+  ];
+}
+
+function recordPage(slip, record) {
+  const {fields, kind} = record;
+  const isAward = isAchievement(record);
+  const title = isAward ? resultOf(record) || fields.title : fields.subject_title || titleOf("kind", kind);
+  const inCover = isAward ? ["title", "result", "level", "date"] : ["subject_title"];
+  const order = [...ownFields(record), ...Object.keys(WORDS.titles.label)];
+  const names = Object.keys(fields)
+    .filter((name) => !inCover.includes(name))
+    .sort((one, other) => order.indexOf(one) - order.indexOf(other));
+  const pairs = names.map((name) => [fieldTitle(name), valueText(name, fields[name], fields)]);
+  const mayShare = mayShow(slip, record) && decides(slip);
+  const states = statesOf(slip, record).map(capital);
+  return {
+    title: fields.title || title,
+    cover: [
+      el(
+        "p",
+        {class: "over"},
+        flat([isAward || isMark(record) ? titleOf("kind", kind) : schoolOf(slip), levelText(fields.level)]).join(" · ")
+      ),
+      coverHeading(title),
+      isAward && title !== fields.title && paragraphs(fields.title),
+      soft(flat([childName(slip.child), isAward ? dayText(fields.date) : yearText(record.period)]).join(" · ")),
+      mayShare && el("div", {class: "actions screen"}, shareButton([choiceName(slip, record)]))
+    ],
+    main: [
+      el(
+        "div",
+        {class: "stack"},
+        states.length > 0 && note("wait", paragraphs(states)),
+        facts(pairs),
+        certification(slip, record)
+      ),
+      section(t("Your rights"), rightsRows(slip, record, mayShare))
+    ],
+    footer: paragraphs(record.until && t("Kept until {day}.", {day: dayText(record.until)}))
+  };
+}
+
+function certification(slip, record) {
+  if (!record.by) return null;
+  const recorded = t("{who} recorded this on {day}.", {who: organisationTitle(record.by), day: dayText(record.on)});
+  if (!record.is_certified) return el("div", {class: "card pad"}, paragraphs(recorded, soleAgencyText()));
+  const why = t("It says that other agencies keep this record's fingerprint, so nobody can change it unnoticed.");
+  return note("good", el("strong", {}, t("Certified, according to the server.")), " ", why, " ", recorded);
+}
+
+function lawPage(slip, record) {
+  const readerText = ([role, pairs]) =>
+    titleOf("role", role) + " (" + pairs.map(([, purpose]) => titleOf("purpose", purpose)).join(", ") + ")";
+  const programs = {system: t("the agency's own computer"), feed: t("from the organisation's own system")};
+  const roleText = ({role}) => programs[role] || titleOf("role", role);
+  return [
+    heading(t("Who may read this record, and under which law")),
+    facts([
+      [t("What"), titleOf("kind", record.kind) + ": " + lineOf(record)],
+      [
+        t("Recorded"),
+        flat([dayText(record.on), roleText(record.author), record.by && organisationTitle(record.by)]).join(", ")
+      ],
+      [t("Asked for by"), record.asked_by && askerText(slip, record.asked_by)],
+      [t("Entered by"), record.staff.map(roleText).join("; ")],
+      [t("Law"), titleOf("act", record.act) + ", " + titleOf("article", record.article)],
+      [t("Kept until"), record.until && dayText(record.until)],
+      [
+        t("Who may read it"),
+        grouped(record.readers, ([role]) => role)
+          .map(readerText)
+          .join("; ")
+      ],
+      [t("Number"), numberText(hex(record.record))]
+    ])
+  ];
+}
+
+function askerText({seen}, asker) {
+  if (asker === "paper") return t("the family, on paper");
+  if (asker === seen.key.slip) return t("you");
+  const others = (seen.keys || []).filter((key) => key.holder === "guardian" && key.slip !== seen.key.slip);
+  const isParent = others.length === 1 && others[0].slip === asker && !others[0].is_ended; // not an own slip that was lost
+  return isParent ? t("the other parent") : t("the family, {number}", {number: numberText(asker)});
+}

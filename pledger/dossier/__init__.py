@@ -1,1 +1,0 @@
-"""A ledger as files: reads, writes, publishes and watches folders and ZIP files."""

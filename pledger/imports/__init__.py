@@ -1,1 +1,0 @@
-"""Reads a school's file, and finds the rows of records in it."""

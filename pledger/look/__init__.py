@@ -1,1 +1,0 @@
-"""The look of all pages and papers: one style sheet, the icons, and the drawing of a fork."""
