@@ -60,7 +60,7 @@ class VoteCollector:
         while True:
             await asyncio.sleep(LOOK_S)
             try:
-                await self._take_stored_rosters()
+                await self.take_stored_rosters()
                 self._read_ballot()
                 ballot = self.ballot
                 if ballot is not None and self._backoff.due_at(ballot.draft.hash) <= loop_time():
@@ -69,7 +69,7 @@ class VoteCollector:
             except LedgerError as error:
                 failure.note(error)
 
-    async def _take_stored_rosters(self) -> None:
+    async def take_stored_rosters(self) -> None:
         """Use the roster versions that a command has installed in the directory."""
         while pair := read_stored_roster(self._config.directory, version := len(self._rosters) + 1):
             await self._gossip.take_roster(version, pair)

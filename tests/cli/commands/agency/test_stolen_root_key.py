@@ -17,6 +17,7 @@ from node.admin.membership.admit_applicants import AdmissionPlan, collect_votes
 from node.directory.config import Config
 from node.directory.opening_file import SignedRepair, format_repair, read_repair
 from node.directory.rosters import has_version
+from node.gossip import votes
 from node.service.agency_files import card_in_force
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument, fetch_json
@@ -208,6 +209,16 @@ def test_gossip_may_bring_the_roster_while_an_operator_posts_it(
     theft.sign("sport")
     monkeypatch.setattr("cli.commands.agency.roster_steps.collect_votes", collect_after_gossip)
     assert post("sport", voters)["is_in_force"]
+
+
+def test_a_repair_right_after_the_vote_is_judged_by_the_new_roster(
+    request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The node finds the repair in its directory before its regular look for new rosters."""
+    monkeypatch.setattr(votes, "LOOK_S", 3600.0)
+    theft: Theft = request.getfixturevalue("theft")
+    theft.vote()
+    assert ask(*theft.repair, "--yes")["is_open"]
 
 
 def test_a_full_card_blocks_no_repair(theft: Theft) -> None:
