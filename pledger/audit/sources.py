@@ -89,6 +89,10 @@ class AgencyFolderSource(DirectorySource):
         """Raise `MissingData`, because most published files are not here."""
         raise self._not_here()
 
+    def branches(self, origin: Origin) -> list[str]:
+        """Raise `MissingData`, because a log's branches are in the database too."""
+        raise self._not_here()
+
     def _not_here(self) -> MissingData:
         return MissingData(
             "{path} is an agency's folder, which keeps its logs in a database. "
