@@ -7,9 +7,13 @@ from datetime import date
 import pytest
 
 from ledger.days import day_of
+from ledger.entry import RECORDS_MAX
 from node.records.erasure import retention
+from node.records.store.record_rows import DamagedRecord
+from node.scheduler import finish
 from node.store import database
 from tests.support.agencies import mark
+from tests.support.damaged_records import damage
 from tests.support.memory_ledger import DAY
 from tests.support.roster_versions import keeping_marks
 from tests.support.school import ANNA, Parent, School
@@ -50,6 +54,17 @@ def test_a_clock_that_jumps_ahead_empties_no_node(school: School, parent: Parent
     for hour in range(3):
         school.node.records.enter_journal(last + 900 * MS_PER_DAY + hour * HOUR_MS)
     assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
+
+
+def test_the_schedule_does_not_pass_over_records_whose_entry_has_lost_its_row(
+    school: School, parent: Parent
+) -> None:
+    """Without the row their age is unknown. If the schedule went on, it would keep them for ever."""
+    last_day = last_day_ms(parent) // MS_PER_DAY
+    first_place = f"SELECT place - place % {RECORDS_MAX} FROM record WHERE record_hash = ?"
+    damage(school.agency, ANNA[2].hash, f"DELETE FROM body_entry WHERE place = ({first_place})")
+    with pytest.raises(DamagedRecord):
+        finish(school.node.records.requests.retention.destroy_due(last_day + 1))
 
 
 def state_after(school: School, days: range) -> str:
