@@ -44,6 +44,16 @@ def test_a_new_record_of_a_busy_log_is_verified_and_proven(
     clerk.type("verify", tmp_path / "proof", "--ledger", district.invitation, "--level", "leaf")
 
 
+def test_a_lone_agencys_proof_verifies_as_soon_as_it_is_saved(tmp_path: Path, nodes: Nodes) -> None:
+    [district] = found_agencies(tmp_path, ("district",), publish_interval_s=2.0).values()
+    at_rest([nodes.serve(district)])
+    clerk = enrolled_at(district, tmp_path / "clerk")
+    at_rest(nodes)  # so the next checkpoint is two seconds away
+    clerk.type("import", "--yes", clerk.file("marks.csv", RESULTS))
+    clerk.type("prove", clerk.records()[-1].hash.hex(), "-o", tmp_path / "proof")
+    clerk.type("verify", tmp_path / "proof", "--ledger", district.invitation)
+
+
 def test_a_new_key_is_told_when_another_agency_will_know_it(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
