@@ -73,7 +73,9 @@ def test_clerks_find_a_new_address_by_themselves(drill: Drill) -> None:
     assert "pledger join" not in "".join(drill.region.transcript)
 
 
-@pytest.mark.parametrize("is_started", [True, False], ids=["started", "not started"])
+@pytest.mark.parametrize(
+    "is_started", [True, pytest.param(False, marks=pytest.mark.long)], ids=["started", "not started"]
+)
 def test_a_snapshot_that_was_put_back(drill: Drill, is_started: bool) -> None:
     drill.marks()
     drill.region.wait_for_rest()

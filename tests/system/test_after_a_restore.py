@@ -66,7 +66,7 @@ def assert_waits(slip: HeldSlip, name: str, arguments: dict[str, Any], **signer:
         slip.ask(name, arguments, **signer)
 
 
-@pytest.fixture(params=["alone", "three agencies", "postgres"])
+@pytest.fixture(params=["alone", "three agencies", pytest.param("postgres", marks=pytest.mark.long)])
 def any_district(request: pytest.FixtureRequest, tmp_path: Path, nodes: Nodes) -> Iterator[District]:
     made = founded(tmp_path, THREE if request.param == "three agencies" else ("district",))
     agency = made.pop("district")
@@ -354,7 +354,7 @@ def test_two_staff_confirm_the_list_of_slips_if_a_computer_is_lost(district: Dis
     assert district.waiting_schools() == []
 
 
-@pytest.mark.parametrize("is_waiting", [True, False])
+@pytest.mark.parametrize("is_waiting", [True, pytest.param(False, marks=pytest.mark.long)])
 def test_a_second_restore_doubts_everything_again(district: District, is_waiting: bool) -> None:
     """The second backup is made while the school waits for the colleague, or after the wait."""
     colleague = colleague_of(district.clerk)

@@ -51,7 +51,11 @@ def forwarded(port: int, to: int, without_header: str) -> Iterator[None]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("without_header", ["", NAME_HEADER], ids=["with the header", "as a standby"])
+@pytest.mark.parametrize(
+    "without_header",
+    ["", pytest.param(NAME_HEADER, marks=pytest.mark.long)],
+    ids=["with the header", "as a standby"],
+)
 def test_an_answer_counts_for_the_node_that_gave_it(
     tmp_path: Path, nodes: Nodes, without_header: str
 ) -> None:

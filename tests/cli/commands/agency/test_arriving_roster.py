@@ -100,7 +100,11 @@ def arrival(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> Ar
     ("command", "expected"),
     [
         ("agency post next.json centre.sig sport.sig", "Version 2 of the roster is in force"),
-        ("agency sign next.json --cut-off -o again.sig", "signed version 2 for sport"),
+        pytest.param(
+            "agency sign next.json --cut-off -o again.sig",
+            "signed version 2 for sport",
+            marks=pytest.mark.long,
+        ),
     ],
     ids=["post", "sign"],
 )

@@ -145,7 +145,14 @@ def test_a_restarted_node_stays_read_only_and_gets_the_new_roster(theft: Theft, 
     assert ask("repair", "--dir", theft.owner.directory, *new_root, "--yes")["is_open"]
 
 
-@pytest.mark.parametrize("left", ["folder", "backup", "nothing"])
+@pytest.mark.parametrize(
+    "left",
+    [
+        "folder",
+        pytest.param("backup", marks=pytest.mark.long),
+        pytest.param("nothing", marks=pytest.mark.long),
+    ],
+)
 def test_a_node_that_was_down_during_the_vote_comes_back(theft: Theft, nodes: Nodes, left: str) -> None:
     new_root = theft.vote()
     if left != "folder":

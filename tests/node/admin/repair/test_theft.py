@@ -138,7 +138,7 @@ def test_a_backdated_grant_is_listed_even_among_many(tmp_path: Path, nodes: Node
     assert not report_theft(district.config(), opening, today + datetime.timedelta(2)).grants
 
 
-@pytest.mark.parametrize("survivor", ["folder", "copy of the keys"])
+@pytest.mark.parametrize("survivor", ["folder", pytest.param("copy of the keys", marks=pytest.mark.long)])
 def test_an_old_backup_of_the_only_agency_brings_no_thief_back(
     tmp_path: Path, nodes: Nodes, survivor: str
 ) -> None:
@@ -163,7 +163,14 @@ def test_an_old_backup_of_the_only_agency_brings_no_thief_back(
     accept(district, district.enrol("anna"))
 
 
-@pytest.mark.parametrize("source", ["backup", "snapshot", "key files"])
+@pytest.mark.parametrize(
+    "source",
+    [
+        "backup",
+        pytest.param("snapshot", marks=pytest.mark.long),
+        pytest.param("key files", marks=pytest.mark.long),
+    ],
+)
 def test_files_from_before_the_theft_need_one_more_repair(tmp_path: Path, nodes: Nodes, source: str) -> None:
     """The new keys are lost, and so are the bans, unless only the key files are old."""
     agencies = founded(tmp_path, NAMES)
