@@ -14,6 +14,7 @@ from tests.support import office_pages
 from tests.support.agencies import Nodes
 from tests.support.licence_issuer import ANA, SCHOOL_WORDS, Issuer, found_issuer
 from tests.support.office_client import unlocked_office
+from tests.support.rest import wait_published
 from tests.support.staff_workspace import PASSPHRASE
 
 pytestmark = pytest.mark.slow
@@ -45,6 +46,7 @@ def test_a_renewed_licence_reads_replaced_and_not_expired(issuer: Issuer, tmp_pa
     record = issuer.license("First aid", "2024-06-15")
     issuer.user.run("prove", record, "-o", tmp_path / "award.json")
     issuer.user.run("correct", record, "expires=2099-06-15", "--yes")
+    wait_published(issuer.user.agency)
     assert "valid only until" not in issuer.user.say("verify", record, code=8).partition("\n")[0]
     report = json.loads(issuer.verdict(tmp_path / "award.json", "--json", code=8))
     assert [problem["code"] for problem in report["problems"]] == ["record.replaced"]
