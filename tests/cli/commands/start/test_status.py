@@ -198,7 +198,6 @@ def test_clerk_and_operator_see_who_answers_and_who_has_cosigned(
     operator: NewUser, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("cli.commands.auditor.record_verdict.COSIGN_MAX_S", 0)
-    monkeypatch.setattr("pledger.audit.snapshot.WAIT_MAX_S", 0)
     admit_two(operator, nodes)
     clerk = hire(operator, nodes)
     everybody = {"district", "sport", "centre"}
