@@ -16,7 +16,10 @@ pytestmark = pytest.mark.slow
 SEED = bytes(range(16))
 
 
-@pytest.mark.parametrize(("path", "said"), [("family", "Open it"), ("check", "Not confirmed, or mistyped")])
+@pytest.mark.parametrize(
+    ("path", "said"),
+    [("family", "Open it"), pytest.param("check", "Not confirmed, or mistyped", marks=pytest.mark.long)],
+)
 def test_a_page_waits_until_the_node_is_back(
     chromium: Browser, tmp_path: Path, nodes: Nodes, path: str, said: str
 ) -> None:

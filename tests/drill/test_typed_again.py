@@ -144,7 +144,7 @@ CASES = {
 }
 IN_OUTBOX = ("admit staff", "staff grant", "staff renew", "staff revoke")
 """These write only a database, in transactions. The outbox's own tests kill its writer."""
-IN_CI = ("node install", "node store copy")
+IN_CI = ("node install",)
 OWN_CONFIGURATION = b"# the operator's own web site\n"
 
 

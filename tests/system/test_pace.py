@@ -22,6 +22,7 @@ from tests.support.shares import NUMBER
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.long
 def test_a_new_record_of_a_busy_log_is_verified_and_proven(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

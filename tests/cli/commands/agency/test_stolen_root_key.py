@@ -227,7 +227,9 @@ def test_a_full_card_blocks_no_repair(theft: Theft) -> None:
     assert ask(*theft.repair, "--reason", "key_stolen", "--yes")["is_open"]
 
 
-@pytest.mark.parametrize("harm", ["revokes the new root key", "uses up the cards"])
+@pytest.mark.parametrize(
+    "harm", ["revokes the new root key", pytest.param("uses up the cards", marks=pytest.mark.long)]
+)
 def test_nobody_votes_for_an_end_that_cannot_be_continued(
     theft: Theft, monkeypatch: pytest.MonkeyPatch, harm: str
 ) -> None:

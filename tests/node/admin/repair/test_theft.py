@@ -218,7 +218,7 @@ def test_the_repair_of_a_restored_server_keeps_what_the_others_hold(tmp_path: Pa
     assert "The root key is not in the node's folder" in said
 
 
-@pytest.mark.parametrize("names", [NAMES, ("district",)])
+@pytest.mark.parametrize("names", [pytest.param(NAMES, marks=pytest.mark.long), ("district",)])
 def test_the_printed_commands_replace_a_root_key_that_was_there_too(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, names: tuple[str, ...]
 ) -> None:
