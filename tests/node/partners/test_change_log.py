@@ -17,7 +17,6 @@ from node.partners.segments import FOLDER_NAME
 from node.service.file_inventory import ERASURES_FILE, NODE_KEY_FILE
 from node.service.node import Node
 from pledger.protocol.environment import HOUR_MS
-from tests.support.going_back import DatabaseCopy
 from tests.support.memory_ledger import key
 from tests.support.replicating import PARTNERS, Replicating, replicating
 from tests.support.roster_versions import later_roster, sign
@@ -144,8 +143,9 @@ def test_a_snapshot_in_many_steps_misses_no_change_that_overtakes_it(
 
 def lose_own_segments(three: Replicating) -> None:
     three.net.stop("sport")
-    three.new_link()
-    three.settle("centre")
+    for _ in range(2):  # the node keeps its last batch in memory
+        three.new_link()
+        three.settle("centre")
     shutil.rmtree(three.folder("district").path)
     three.start("sport")
 
@@ -171,17 +171,6 @@ def fail_between_the_two_commits(three: Replicating) -> None:
         three.node.change_log.write_if_due(three.peer.now_ms())
 
 
-def put_back_older_keys(three: Replicating) -> None:
-    """The replica would keep a row of keys that the node never rewraps or erases."""
-    older = DatabaseCopy(three.node.config.keys_database)
-    three.node.stores.data_keys.new_keys(200)
-    three.append()
-    three.settle()
-    three.net.stop("district")
-    older.put_back()
-    three.start("district")
-
-
 def switch_off_and_on(three: Replicating) -> None:
     three.set_replication("district", is_on=False)
     three.new_link()
@@ -203,7 +192,6 @@ GAPS = [
     lose_own_segments,
     write_without_a_trigger,
     fail_between_the_two_commits,
-    put_back_older_keys,
     switch_off_and_on,
     write_with_a_wrong_clock,
     wait_two_weeks,

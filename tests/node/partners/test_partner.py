@@ -9,7 +9,6 @@ from dataclasses import replace
 import pytest
 
 from ledger import codec
-from node.api.routes import nothing_at
 from node.partners.messages import FETCH_PATH, PUSH_PATH, Holdings
 from node.partners.partner import LATE_MS, PROBE_S
 from node.partners.segments import Header, parse_header
@@ -17,7 +16,9 @@ from node.service.health import status_findings
 from node.service.metrics import METRICS_PATH
 from node.service.status import status_of
 from pledger.protocol.environment import HOUR_MS
-from pledger.protocol.messages import Request, Response
+from pledger.protocol.messages import ProblemDocument, Request, Response, format_problem
+from pledger.protocol.node_header import authenticated, signed_call
+from tests.support.memory_ledger import key
 from tests.support.remedies import ending
 from tests.support.replicating import Replicating
 from tests.support.virtual_network import Lie
@@ -117,8 +118,11 @@ def test_a_silent_partner_shows_as_behind_and_is_a_problem_after_ten_minutes(thr
 
 @pytest.mark.slow
 def test_a_partner_with_an_earlier_release_is_named(three: Replicating) -> None:
+    refusal = format_problem(
+        ProblemDocument(status=405, code="node.method", detail="as release 0.6.0 answers")
+    )
     three.net.lies["sport"] = lambda request, honest: (
-        nothing_at(request.path) if request.path.startswith("/v1/replica/") else honest
+        refusal if request.path.startswith("/v1/replica/") else honest
     )
     three.check_replicas("centre")
     assert findings(three) == ["sport: it runs an earlier release of pledger, which stores no replicas"]
@@ -132,3 +136,33 @@ def test_a_partner_that_has_replication_off_is_named_until_it_switches_it_on(thr
         assert "sport: it has not set replication = true" in remedy.text
         three.set_replication("sport", is_on=True)
     three.check_replicas()
+
+
+@pytest.mark.parametrize(
+    ("signer", "recipient", "is_believed"),
+    [("district root", "sport", True), ("district root", "centre", False), ("sport root", "sport", False)],
+)
+def test_a_partner_has_to_prove_that_the_root_key_has_asked_it(
+    three: Replicating, signer: str, recipient: str, is_believed: bool
+) -> None:
+    now_s = three.peer.now_ms() // 1000
+    asked = authenticated(
+        Request(method="POST", path=FETCH_PATH),
+        ledger_id=three.node.rosters.ledger_id,
+        sender="district",
+        recipient=recipient,
+        signer=key(signer),
+        now_s=now_s,
+    )
+
+    def lie(request: Request, honest: Response) -> Response:
+        if request.path != PUSH_PATH:
+            return honest
+        holdings = codec.load(Holdings, honest.body, "")
+        told = replace(holdings, root_key_s=now_s, root_key_call=signed_call(asked))
+        return replace(honest, body=codec.dump(told))
+
+    three.net.lies["sport"] = lie
+    three.append()
+    three.settle()
+    assert three.report("sport").root_key_hour == (now_s // 3600 if is_believed else None)
