@@ -2,7 +2,7 @@
 
 /* global hex -- bytes.js */
 /* global el, save -- elements.js */
-/* global done, to, toHome -- navigation.js */
+/* global tell, to, toHome -- navigation.js */
 /* global ask -- nodes.js */
 /* global button, buttons, grouped, note, paragraphs, question, soft -- parts.js */
 /* global loadRecords, schoolOf, slips -- slips.js */
@@ -12,7 +12,7 @@
 const HOUSEKEEPING = ["notice", "handover", "alias", "reply"];
 
 function showSaved(more) {
-  done(() => [t("The file is saved"), t("You will find it in your browser's downloads."), translated(more)]);
+  tell(() => [t("The file is saved"), t("You will find it in your browser's downloads."), translated(more)]);
 }
 
 // Warns a year in advance about records whose retention period ends, while the family can still save them.

@@ -24,6 +24,8 @@ class Result:
     """The records that were signed now, in the order of the items. A newcomer has two records."""
     known: int
     """Number of items that were recorded before, or that repeat an earlier item of the call."""
+    is_unsaved: bool = False
+    """Whether the changes apply, but are not saved safely yet, because no partner of the agency has them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -346,7 +346,7 @@ def _admit_staff(
     granted = []
     for request in requests:
         sent = grant_key(agency, registrar, request.key, scope, now(), valid_from=today, valid_until=until)
-        output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+        output.tell(*sent.news())
         index = parse_proof(sent.receipt()).index
         granted.append({"check_code": request.check_code, "key": request.key.hex(), "index": index})
     value = {"role": role, "unit": scope.unit, "kinds": list(scope.kinds), "until": until.isoformat()}

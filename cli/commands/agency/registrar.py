@@ -271,7 +271,7 @@ def _send_grants(
     check_room_for_grants(authority, grants)
     for start in range(0, len(grants), RECORDS_PUBLIC_MAX):
         sent = grant_keys(agency, registrar, grants[start : start + RECORDS_PUBLIC_MAX], now())
-        output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+        output.tell(*sent.news())
         sent.receipt()
 
 
@@ -499,7 +499,7 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
     """Print the place of a grant or revocation; raise the error if it was not accepted."""
     from cli.commands.agency.agency_prompts import warn_of_ending_rights
 
-    output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+    output.tell(*sent.news())
     receipt = sent.receipt()
     output.show(
         {**value, "entry_id": sent.stored.entry_id.hex(), "index": parse_proof(receipt).index},

@@ -38,6 +38,7 @@ from pledger.workspace.recording.submit import submit_result
 from pledger.workspace.store.folder import WorkspaceFolder, open_workspace
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
+from pledger.workspace.store.unsaved import unsaved_entries
 from pledger.workspace.sync.delivery import Delivery, Outcome
 from pledger.workspace.sync.erasures import Case, erasures_of
 from pledger.workspace.sync.receipts import ReceiptFinding
@@ -257,6 +258,9 @@ def list_command(session: Session) -> None:
     An entry is waiting, accepted, certified, or refused (with the reason).
     """
     update_receipts(session)
+    if unsaved_entries(session.store.path):
+        catch_up(session)
+    unsaved = unsaved_entries(session.store.path)
     entries = session.outbox.entries()
     columns = ["entry", "signed", "waits", "state", "records", "kinds", "reason"]
     rows = [
@@ -264,7 +268,7 @@ def list_command(session: Session) -> None:
             entry.entry_id.hex()[:16],
             time_text(entry.created_ms),
             _waiting_time(entry),
-            say_word("state", entry.word),
+            say("not saved safely yet") if entry.entry_id in unsaved else say_word("state", entry.word),
             len(entry.records),
             _kinds_text(entry),
             translated(entry.reason),
@@ -282,7 +286,7 @@ def list_command(session: Session) -> None:
     if any(entry.state == "refused" for entry in entries):
         todo.append(say("to remove an entry that you no longer need: pledger outbox discard ENTRY"))
     output.show(
-        {"entries": [_entry_value(entry) for entry in entries]},
+        {"entries": [_entry_value(entry) | {"is_unsaved": entry.entry_id in unsaved} for entry in entries]},
         Table(columns=headings(columns), rows=rows) if rows else say("the outbox is empty"),
         *todo,
     )

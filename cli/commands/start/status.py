@@ -42,6 +42,7 @@ from pledger.protocol.status import fetch_status
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import KEY_FILE, WorkspaceFolder, open_workspace
 from pledger.workspace.store.outbox import count_stages
+from pledger.workspace.store.unsaved import read_unsaved
 from pledger.workspace.sync.own_rights import OWN_RIGHTS, is_ending, last_day_of, peek_own_rights
 from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 
@@ -165,7 +166,9 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
     waiting = stages["waiting"]
     refused = stages["refused"]
     uncertified = stages["accepted"] if has_witnesses else 0
+    is_unsaved = read_unsaved(workspace.database_path) is not None
     lines = [
+        (is_unsaved, say("The latest changes were not saved safely yet. To ask again: pledger outbox send")),
         (waiting, say("Entries waiting to be sent: {entries}. Type: pledger outbox send", waiting)),
         (refused, say("Entries that the node has refused: {entries}. See why: pledger outbox list", refused)),
         (
@@ -178,9 +181,9 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
         ),
     ]
     return Section(
-        value={"waiting": waiting, "refused": refused, "uncertified": uncertified},
+        value={"waiting": waiting, "refused": refused, "uncertified": uncertified, "is_unsaved": is_unsaved},
         lines=[line for count, line in lines if count],
-        needs_attention=bool(waiting or refused),
+        needs_attention=bool(waiting or refused or is_unsaved),
     )
 
 

@@ -21,6 +21,8 @@ from pledger.protocol.environment import CancelSwitch
 
 KEPT = 20
 """Number of finished jobs whose result pages can still be opened."""
+_ON_EVERY_PAGE = ("node.unsaved", "node.saved")
+"""News that needs no remark, because every page shows the present state."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -53,7 +55,7 @@ class Work:
 
     def tell(self, *news: News) -> None:
         """Add messages that the job's result page will show."""
-        self.remarks += map(news_text, news)
+        self.remarks += [news_text(item) for item in news if item.code not in _ON_EVERY_PAGE]
 
     @contextlib.contextmanager
     def progress(self) -> Iterator[Progress]:

@@ -8,12 +8,13 @@ import re
 import secrets
 from collections.abc import Mapping, Sequence
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeAlias
 
 from ledger.schema.vocabulary import plain_digits
 from pledger.errors import CellProblem, Usage
+from pledger.i18n import say
 from pledger.workspace.model.pupil import Pupil
 
 _DIGITS = re.compile("[0-9a-f]{64}")
@@ -195,3 +196,11 @@ LOCKED = Page(template="unlock.html")
 """Asks for the passphrase. After the passphrase, the same address shows the page that the user wanted."""
 ENDED = Page(template="ended.html")
 """The last page, shown when the program ends."""
+
+
+def with_unsaved_message(answer: Answer) -> Answer:
+    """Return a job's answer with a message of success turned into "not saved safely yet"."""
+    if not isinstance(answer, GoTo) or answer.message is None or answer.message.sort != "good":
+        return answer
+    text = f"{say('Not saved safely yet.')} {answer.message.text}".strip()
+    return replace(answer, message=answer.message._replace(text=text, sort="wait"))
