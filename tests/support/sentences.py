@@ -8,8 +8,8 @@ from functools import cache
 from tools import texts
 
 OF_OPERATORS = re.compile(
-    "cli/commands/(agency/(agency|agency_prompts|backup|forks|node|repair|roster)"
-    "|agency/(card|repair|replica|roster)_steps"
+    "cli/commands/(agency/(agency|agency_prompts|backup|forks|node|repair|restore|restore_check|roster)"
+    "|agency/(card|repair|replica|restore|roster)_steps"
     "|auditor/(export|fork_text|verify)|start/demo[a-z_]*)[.]py"
 )
 """What these print stays English, beside their errors and help: no member of staff reads it."""

@@ -55,7 +55,13 @@ def copy_stores(config: Config, log_store: str, key_store: str, step: Progress) 
     if last_used == where != config.database_location(host) and is_begun(moved.keys_database):
         replace_file(path, text.encode())
         return 0
-    if record is None or last_used != config.database_location(host):
+    if record is None:
+        raise StoreError(
+            "{path}: the node has not run on this database yet, as after a restore. Start the node once, "
+            "wait until pledger node doctor says that it is recording, stop it, and type the command again",
+            config.log_database,
+        )
+    if last_used != config.database_location(host):
         raise StoreError(
             "{path}: this is not the database that the node last used on this machine", config.log_database
         )

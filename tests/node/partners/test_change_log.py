@@ -243,7 +243,7 @@ def test_a_damaged_key_file_does_not_displace_its_last_good_copy(three: Replicat
     three.append()
     three.settle()
     sent = [batch.files for batch in batches_at(three, "sport", key("district root"))]
-    assert [files[NODE_KEY_FILE] for files in sent if NODE_KEY_FILE in files] == [sound]
+    assert {files[NODE_KEY_FILE] for files in sent} == {sound}
     generation = three.newest.generation
     three.node.change_log.abandon(generation)
     three.net.wait(5)
