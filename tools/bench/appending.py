@@ -22,7 +22,7 @@ from aiohttp import web
 from ledger.governance.public_records import Grant, format_governance, scope_commitment
 from ledger.records.record import Record
 from pledger.protocol.entries import ENTRIES_PATH
-from pledger.protocol.messages import Request
+from pledger.protocol.messages import UNSAVED, Request
 from pledger.protocol.submission import Submission
 from tests.support.agencies import (
     Agency,
@@ -209,7 +209,7 @@ async def _post_each(session: aiohttp.ClientSession, url: str, waiting: Iterator
     for request in waiting:
         async with session.post(url + request.path, data=request.body, headers=request.headers) as answer:
             text = await answer.read()
-            assert answer.status == 200, text
+            assert answer.status == 200 and UNSAVED not in answer.headers, text
 
 
 def _serve_echo(port: int) -> None:

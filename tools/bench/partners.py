@@ -19,7 +19,7 @@ from itertools import islice
 from pathlib import Path
 
 from ledger.records.record import Record
-from node.partners.segments import SegmentFolder, parse_header
+from node.partners.segments import SegmentFolder
 from pledger.base.keyfile import OFFLINE, read_key_file, write_key_file
 from tests.support.agencies import (
     PASSPHRASE,
@@ -29,8 +29,6 @@ from tests.support.agencies import (
     Agency,
     Nodes,
     found_agencies,
-    open_client,
-    post,
     wait_for,
 )
 from tests.support.memory_ledger import HOUR, seed
@@ -60,7 +58,6 @@ LONE_EVERY_S = 2.13
 RECORDS: dict[Size, int] = {"quick": 5_000, "full": 1_000_000}
 ENTRY_RECORDS = 100
 COST_MAX = 1.3
-DELAY_S_MAX = 2
 MEMORY_MB_MAX = 200
 OFF = "switched off"
 ROOT_KEY_FILE = "root.key"
@@ -127,22 +124,17 @@ def _daily_lines(scratch: Path, size: Size) -> Iterator[Measurement]:
         yield line("partner", f"{name}: a partner", "ms a list")
         yield line("other", f"{name}: longest step other than replication", "ms")
         yield line("replication", f"{name}: longest step of replication", "ms", beside="other")
-        yield line("delay_s", f"{name}: until both partners have all", "s", beside=None, goal=DELAY_S_MAX)
 
         line = lines_of(lambda ledger: ledger.append_marks(MARKS[size]))
         name = f"single marks from {CLIENTS} clients"
         yield line("node", f"{name}: the node", "ms a mark", goal=COST_MAX)
         yield line("partner", f"{name}: a partner", "ms a mark")
         yield line("replication", f"{name}: longest step of replication", "ms", beside="other")
-        yield line("delay_s", f"{name}: until both partners have all", "s", beside=None, goal=DELAY_S_MAX)
 
         line = lines_of(lambda ledger: ledger.append_lone_marks(LONE_MARKS[size]))
         name = "a lone mark"
         yield line("node", f"{name}: the node", "ms", goal=COST_MAX)
         yield line("partner", f"{name}: a partner", "ms")
-        yield line(
-            "delay_s", f"{name}: until both partners have it, at most", "s", beside=None, goal=DELAY_S_MAX
-        )
         yield line("bytes", f"{name}: a partner's disk", "bytes", beside=None)
 
 
@@ -201,7 +193,6 @@ def _line(
         goal=goal,
         limit=limit,
         at_least=False,
-        is_paced=figure == "delay_s",
         rounds=rounds,
     )
 
@@ -226,36 +217,28 @@ class Ledger:
         self.node = nodes.start(self._owner, python=timed_node.PYTHON)
         self.school = BusySchool(self._owner, self.node.process.pid)
         self.copies = [SegmentFolder(partner.config().data, self._owner.name) for partner in partners]
-        self._is_on = self._owner.config().replication
         at_rest(nodes, 600)
 
     def append_lists(self, count: int) -> Figures:
         """Append class lists one after the other."""
         with self._measuring(1000 / count) as figures:
             self.school.append_lists(count)
-            figures["delay_s"] = self._delay_s()
         return figures
 
     def append_marks(self, count: int) -> Figures:
         """Append single marks from many clerks at once."""
         with self._measuring(1000 / count) as figures:
             self.school.append(count)
-            figures["delay_s"] = self._delay_s()
         return figures
 
     def append_lone_marks(self, count: int) -> Figures:
         """Append marks so far apart that each is published, cosigned and replicated alone."""
-        delays_s = []
         before_bytes = _disk_bytes(self.copies[0])
         with self._measuring(1000 / count) as figures:
             for _ in range(count):
-                delays_s.append(self._delay_s())
-                time.sleep(max(0, LONE_EVERY_S - delays_s[-1]))
-        return {
-            **figures,
-            "delay_s": max(delays_s),
-            "bytes": (_disk_bytes(self.copies[0]) - before_bytes) / count,
-        }
+                self.school.append(1)
+                time.sleep(LONE_EVERY_S)
+        return {**figures, "bytes": (_disk_bytes(self.copies[0]) - before_bytes) / count}
 
     def make_snapshot(self) -> Figures:
         """Start the node again with replication, and wait until both partners have a replica."""
@@ -285,23 +268,6 @@ class Ledger:
         figures |= {"node": factor * node_s, "partner": factor * statistics.mean(partners_s)}
         for kind, spent_ms in map(str.split, steps.read_text().splitlines()):
             figures[kind] = max(figures[kind], float(spent_ms))
-
-    def _delay_s(self) -> float:
-        """Append a mark; return the seconds from sending it until both partners have it, and all before."""
-        number = next(self.school.numbers)
-        submission = self.school.mark(number)
-        with open_client(self._owner) as client:
-            sent_s = time.time()
-            assert isinstance(post(client, self._owner, submission), bytes)
-        if self._is_on:
-            wait_for(lambda: min(map(_restorable_ms, self.copies)) >= 1000 * sent_s, "the replicas")
-        return time.time() - sent_s
-
-
-def _restorable_ms(copy: SegmentFolder) -> int:
-    """Return the time up to which a partner's copy could be restored."""
-    [generation] = copy.generations()
-    return parse_header(copy.read(generation, copy.numbers(generation)[-1])).time_ms
 
 
 def _disk_bytes(copy: SegmentFolder) -> int:

@@ -16,7 +16,7 @@ from cli.terminal.options import now
 from ledger.errors import LedgerError
 from node.directory.config import FILE_NAME, with_address
 from node.directory.stored_passphrase import stored_passphrase_path
-from pledger.base.files import is_present, replace_file
+from pledger.base.files import format_toml, is_present, replace_file
 from pledger.errors import Usage
 from pledger.workspace.store.folder import open_workspace, save_settings
 
@@ -76,7 +76,10 @@ def _stopped(run: DemoRun, agency: str) -> Iterator[None]:
 
 
 def _copy_folder(run: DemoRun, agency: str) -> None:
-    """Make the folder `CLONE` a copy of an agency's folder, with another port to listen on."""
+    """Make the folder `CLONE` a copy of an agency's folder, with another port to listen on.
+
+    The clone does not replicate. Or the partners would show its entry to the original, which would stop.
+    """
     original = run.directory / agency
     clone = run.directory / CLONE
     if is_present(clone):
@@ -85,7 +88,8 @@ def _copy_folder(run: DemoRun, agency: str) -> None:
     shutil.copy(stored_passphrase_path(original), stored_passphrase_path(clone))
     settings = (clone / FILE_NAME).read_text("utf-8")
     listen = run.urls[CLONE].removeprefix("http://")
-    replace_file(clone / FILE_NAME, with_address(settings, run.urls[agency], listen).encode())
+    settings = with_address(settings, run.urls[agency], listen)
+    replace_file(clone / FILE_NAME, format_toml({"replication": False}, settings).encode())
 
 
 @contextlib.contextmanager

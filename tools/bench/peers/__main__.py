@@ -1,8 +1,8 @@
-"""Compares pledger with other programs: ``python -m tools.bench.peers [--quick]``.
+"""Compares pledger with other programs: ``python -m tools.bench.peers [--only TABLE] [--quick]``.
 
-The first table has durable servers (`servers`). The second has hypercore, ssb-db2, git and SQLite. npm
-installs the first two of these into a temporary folder; if that fails, they are named and left out. A run at
-full size writes its tables into docs/reference/PERFORMANCE.md.
+The first table has durable servers (`servers`), and the second replicated ones (`confirming`). The third has
+hypercore, ssb-db2, git and SQLite. npm installs the first two of these into a temporary folder; if that
+fails, they are named and left out. A run at full size writes its tables into docs/reference/PERFORMANCE.md.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pathlib import Path
 from tests import clock
 from tools.bench import appending, big_tree, replicating, report, verifying
 from tools.bench.measuring import Measurement, Result, Size, scratch_folder
-from tools.bench.peers import git, rows, servers
+from tools.bench.peers import confirming, git, rows, servers
 from tools.bench.peers.node_peer import LeftOut, NodePeer
 from tools.bench.scrubs import without_scrubs
 
@@ -34,6 +34,7 @@ SSB = NodePeer(
     ("ssb-db2@8", "ssb-ebt@9", "ssb-validate@4", "secret-stack@6", "ssb-caps@1", "ssb-keys@8", "bipf@1"),
 )
 REPLICATE_GOAL = 2.5
+SERVER_TABLES = {"servers": servers.works, "confirming": confirming.works}
 
 Peer = tuple[str, Callable[[], float]]
 """The name of a program, and the function that measures it."""
@@ -42,16 +43,20 @@ Peer = tuple[str, Callable[[], float]]
 def main(words: list[str]) -> None:
     """Measure each program that can run here, in turns with pledger."""
     parser = argparse.ArgumentParser(prog="python -m tools.bench.peers")
+    parser.add_argument("--only", choices=SERVER_TABLES, help="make a single table of servers")
     parser.add_argument("--quick", action="store_true", help="small sizes: shows that it runs")
     parser.add_argument("--scratch", type=Path, default=None, help="a folder on a real disk")
     options = parser.parse_args(words)
     servers.check_programs()
     size: Size = "quick" if options.quick else "full"
-    with (
-        scratch_folder(options.scratch) as scratch,
-        closing(servers.works(Path(scratch), size, APPENDED[size], LISTS[size])) as works,
-    ):
-        report.publish("servers", report.measure_aloud(works, size), is_kept=size == "full")
+    for name in [options.only] if options.only else SERVER_TABLES:
+        with (
+            scratch_folder(options.scratch) as scratch,
+            closing(SERVER_TABLES[name](Path(scratch), size, APPENDED[size], LISTS[size])) as works,
+        ):
+            report.publish(name, report.measure_aloud(works, size), is_kept=size == "full")
+    if options.only:
+        return
     results: list[Result] = []
     with scratch_folder(options.scratch) as scratch, ExitStack() as stack:
         for work in _works(Path(scratch), size, stack):

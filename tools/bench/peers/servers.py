@@ -11,10 +11,11 @@ import os
 import shutil
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
+from urllib.request import urlopen
 
 import psycopg
 
@@ -55,11 +56,11 @@ def check_programs() -> None:
 
 def works(scratch: Path, size: Size, singles: int, lists: int) -> Iterator[Measurement]:
     """Yield the lines for each server. A round appends ``singles`` single marks, or ``lists`` class lists."""
-    for number, start in enumerate((_etcd, _postgres_table, _sqlite_table)):
+    for number, start in enumerate((partial(etcd_members, count=1), _postgres_table, _sqlite_table)):
         folder = scratch / str(number)
         appending.prepare(folder, size)
         with without_scrubs(folder), appending.serving(folder) as school, start(folder) as peer:
-            node = _node_of(school)
+            node = node_of(school)
             append = partial(_append, bodies=partial(school.bodies, singles), records=1, clients=CLIENTS)
             yield from _lines(f"single marks from {CLIENTS} clients", append, node, peer, None)
             append = partial(_append, bodies=partial(school.lists, lists), records=LIST_RECORDS, clients=1)
@@ -94,7 +95,8 @@ def _append(
     return {"speed": speed, "time": used_s / (records * len(requests)) * 1e6}
 
 
-def _node_of(school: BusySchool) -> Server:
+def node_of(school: BusySchool) -> Server:
+    """Return a school's node as a server."""
     agency = school.agency
     clerk = key(f"{agency.name} clerk 0")
     author = BodyAuthor(ledger_id=agency.world.ledger_id, agency=agency.name, signer=clerk)
@@ -106,20 +108,35 @@ def _node_of(school: BusySchool) -> Server:
 
 
 @contextmanager
-def _etcd(folder: Path) -> Iterator[Server]:
-    """Run a single member of etcd, which is asked through its JSON gateway."""
-    port, peer_port = free_ports(2)
-    options = (
-        f"--data-dir={folder / 'etcd'}",
-        f"--max-txn-ops={LIST_RECORDS}",
-        f"--listen-client-urls=http://127.0.0.1:{port}",
-        f"--advertise-client-urls=http://127.0.0.1:{port}",
-        f"--listen-peer-urls=http://127.0.0.1:{peer_port}",
-    )
-    with listening(port, "etcd", *options) as pid:
-        server = Server(name="etcd", port=port, pids=[pid], request=_etcd_request, list_goal=ETCD_GOAL)
+def etcd_members(folder: Path, count: int) -> Iterator[Server]:
+    """Run a cluster of etcd, and yield its leader, which is asked through its JSON gateway."""
+    ports = free_ports(2 * count)
+    peer_urls = [f"http://127.0.0.1:{port}" for port in ports[count:]]
+    cluster = ",".join(f"m{number}={url}" for number, url in enumerate(peer_urls))
+    with ExitStack() as stack:
+        pids = {}
+        for number, (port, peer_url) in enumerate(zip(ports, peer_urls, strict=False)):
+            options = (
+                f"--name=m{number}",
+                f"--data-dir={folder / f'etcd{number}'}",
+                f"--max-txn-ops={LIST_RECORDS}",
+                f"--listen-client-urls=http://127.0.0.1:{port}",
+                f"--advertise-client-urls=http://127.0.0.1:{port}",
+                f"--listen-peer-urls={peer_url}",
+                f"--initial-advertise-peer-urls={peer_url}",
+                f"--initial-cluster={cluster}",
+            )
+            pids[port] = stack.enter_context(listening(port, "etcd", *options))
+        server = Server(name="etcd", port=ports[0], pids=[], request=_etcd_request, list_goal=ETCD_GOAL)
         _append(server, lambda: [b"waits for the election"], records=1, clients=1)
-        yield server
+        leader = next(filter(_is_etcd_leader, pids))
+        yield replace(server, port=leader, pids=[pids.pop(leader), *pids.values()])
+
+
+def _is_etcd_leader(port: int) -> bool:
+    with urlopen(f"http://127.0.0.1:{port}/v3/maintenance/status", data=b"{}") as answer:
+        status = json.load(answer)
+    return bool(status["leader"] == status["header"]["member_id"])
 
 
 def _etcd_request(body: bytes, records: int) -> Request:
