@@ -166,3 +166,15 @@ def test_a_partner_has_to_prove_that_the_root_key_has_asked_it(
     three.append()
     three.settle()
     assert three.report("sport").root_key_hour == (now_s // 3600 if is_believed else None)
+
+
+@pytest.mark.slow
+def test_a_restart_does_not_hide_that_the_partners_have_been_full_for_a_week(
+    three: Replicating, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("node.partners.held_segments.FREE_BYTES_MIN", 2**62)
+    three.new_link()
+    three.days_later(7, "district", "sport", "centre")
+    three.net.wait_for(
+        lambda: min(three.report(name).behind_s for name in ("sport", "centre")) > 6 * 86_400, 30
+    )
