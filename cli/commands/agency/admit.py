@@ -13,12 +13,12 @@ import click
 from cli.commands.agency.agency_prompts import (
     lack_of_node_passphrase,
     lack_of_root_key,
-    node_passphrase,
     sign_command,
     unlock_agency_root,
     warn_of_ending_rights,
 )
 from cli.commands.agency.new_agency import ask_networks, ask_school_details, network_lacks
+from cli.commands.agency.registrar import unlock_with_schools
 from cli.commands.agency.roster_text import (
     ballot_lines,
     ballot_value,
@@ -59,10 +59,8 @@ from node.admin.reach.local_address import command_url
 from node.admin.staff.grants import (
     ALL_KINDS,
     changed_about,
-    count_people,
     grant_key,
     open_agency,
-    registered_about,
     scope_for,
 )
 from node.directory.config import Config, is_url, load_config
@@ -324,8 +322,9 @@ def _admit_staff(
     lacks = list(_staff_lacks(config, rights, passphrase_file, yes=yes))
     if any(lack_of_node_passphrase(config.directory, passphrase_file)):
         check_complete(lacks)
-    registrar = agency.unlock(node_passphrase(config.directory, passphrase_file))
-    known = registered_about(agency.outbox(registrar), applicant.unit)
+    registrar, schools = unlock_with_schools(agency, passphrase_file)
+    schools.check_code(applicant.unit)
+    known = schools.about(applicant.unit)
     if known is None and rights.title is None:
         text = say(
             "the name of {unit} on slips and certificates; you may add --town and --telephone", applicant.unit
@@ -357,7 +356,7 @@ def _admit_staff(
             for one in granted
         ),
     )
-    if count_people(agency.outbox(registrar), scope.unit) == 1:
+    if schools.with_keys([request.key for request in requests], scope).count_people(scope.unit) == 1:
         output.remark(
             say(
                 "Only one person at {unit} has a key. Entering a paper consent form takes two people: admit "

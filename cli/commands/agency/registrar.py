@@ -3,7 +3,7 @@
 ``pledger staff recorded``: shows which schools have recorded as much as in an earlier term.
 
 The command reads only the public log, and opens no record of a child. An entry shows the author's key and the
-number of records, rounded up to a power of two. The registrar's grants say which school a key belongs to. So
+number of records, rounded up to a power of two. The agency's grants say which school a key belongs to. So
 the result is an estimate, and says nothing about a pupil, class or mark.
 
 The commands import ``node.admin`` when they run, so that ``staff list`` loads no server code for a clerk.
@@ -81,6 +81,7 @@ from pledger.workspace.sync.receipts import place_in
 if TYPE_CHECKING:
     from node.admin.staff.grants import AgencyDirectory, SentEntry, StaffGrant
     from node.admin.staff.renewal import RenewalPlan, Widening
+    from node.admin.staff.schools import Schools
 
 
 def agency_options(function: Decorated) -> Decorated:
@@ -135,14 +136,7 @@ def grant_command(
     a club, can also add its results to the portfolios of all schools. The public log shows the key and the
     dates; everything else is stored there only as a salted hash.
     """
-    from node.admin.staff.grants import (
-        changed_about,
-        count_people,
-        grant_key,
-        open_agency,
-        registered_about,
-        scope_for,
-    )
+    from node.admin.staff.grants import changed_about, grant_key, open_agency, scope_for
 
     if valid_from > valid_until:
         raise Usage(
@@ -151,8 +145,9 @@ def grant_command(
     agency = open_agency(directory, url)
     unit, is_issuer = unit_of(school, issuer)
     scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_issuer=is_issuer)
-    registrar = _unlock_registrar(agency, passphrase_file)
-    about = changed_about(registered_about(agency.outbox(registrar), unit), title, town, telephone)
+    registrar, schools = unlock_with_schools(agency, passphrase_file)
+    schools.check_code(unit)
+    about = changed_about(schools.about(unit), title, town, telephone)
     scope = replace(scope, about=about)
     sent = grant_key(agency, registrar, key, scope, now(), valid_from=valid_from, valid_until=valid_until)
     value = {"key": key.hex(), "role": role, "unit": unit, "is_issuer": is_issuer, "kinds": list(scope.kinds)}
@@ -171,7 +166,7 @@ def grant_command(
         plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
     )
     _show_sent(agency, sent, value, line)
-    if count_people(agency.outbox(registrar), unit) == 1:
+    if schools.with_keys([key], scope).count_people(unit) == 1:
         _advise_second_key(unit)
 
 
@@ -476,10 +471,10 @@ def _suspicion_lines(place: str, count: int) -> list[str]:
 
 def _ban(agency: AgencyDirectory, digits: str, *, yes: bool) -> None:
     """Shut a staff key out of this node, without an entry in the closed log."""
-    from node.admin.staff.grants import closed_authority, key_starting_with
+    from node.admin.staff.grants import key_starting_with, stored_authority
     from node.directory.banned_keys import ban_keys
 
-    key = key_starting_with(closed_authority(agency), digits)
+    key = key_starting_with(stored_authority(agency), digits)
     _confirm_revocation(key.hex(), yes=yes)
     ban_keys(agency.path, [key])
     output.show(
@@ -689,6 +684,16 @@ def _unlock_with_scopes(
     return registrar, scopes
 
 
+def unlock_with_schools(agency: AgencyDirectory, passphrase_file: Path | None) -> tuple[SigningKey, Schools]:
+    """Return the registrar's key, and the agency's schools. The node need not run."""
+    from node.admin.staff.schools import known_authority, read_schools
+
+    with output.progress() as progress:
+        authority = known_authority(agency, progress, output.remark)
+    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+    return registrar, read_schools(agency, registrar, authority, scopes)
+
+
 def _rights_at_school(home: Path, passphrase_file: Path | None) -> RightsOf:
     """Return a function that looks up a grant's rights among the user's colleagues.
 
@@ -743,9 +748,10 @@ def recorded_command(
             first=since,
         )
     agency = open_agency(directory, url)
-    registrar = _unlock_registrar(agency, passphrase_file)
+    _, schools = unlock_with_schools(agency, passphrase_file)
+    school_of = {key: scope.unit for key, scope in schools.granted}
     with output.progress() as progress:
-        counts = count_records(agency, registrar, (since, like), (today - since).days + 1, progress)
+        counts = count_records(agency, school_of, (since, like), (today - since).days + 1, progress)
     rows = [
         [unit, _state(count[since], count[like]), count[since], count[like]] for unit, count in counts.items()
     ]

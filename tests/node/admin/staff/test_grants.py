@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+import shutil
 from dataclasses import replace
+from datetime import date
 from pathlib import Path
 
 import pytest
 
-from node.admin.staff.grants import open_agency, registered_about, scope_for
-from tests.support.agencies import SCHOOL, Nodes
+from cli.commands.agency.registrar import unlock_with_schools
+from node.admin.staff.grants import open_agency, scope_for
+from tests.support.agencies import PASSPHRASE, SCHOOL, Nodes
 from tests.support.memory_ledger import World, key
-from tests.support.operator_commands import founded, say
+from tests.support.operator_commands import ask, back_up, founded, grant_by_command, say
+from tests.support.rest import at_rest
+
+
+@pytest.fixture(autouse=True)
+def passphrase(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PLEDGER_PASSPHRASE", PASSPHRASE)
 
 
 @pytest.mark.slow
@@ -35,9 +44,10 @@ def test_the_first_grant_needs_a_name_and_a_later_grant_changes_only_what_is_typ
     grant("first", "--title", SCHOOL.title, "--town", SCHOOL.town)
     grant("second")
     grant("third", "--telephone", "01632 960 999")
-    outbox = open_agency(district.directory).outbox(key("district registrar"))
-    assert len(outbox.entries()) == 3
-    assert registered_about(outbox, "school-1") == replace(SCHOOL, telephone="01632 960 999")
+    agency = open_agency(district.directory)
+    registrar, schools = unlock_with_schools(agency, None)
+    assert len(agency.outbox(registrar).entries()) == 3
+    assert schools.about("school-1") == replace(SCHOOL, telephone="01632 960 999")
 
 
 @pytest.mark.parametrize("role", ["class_teacher", "deputy_head", "clerk"])
@@ -48,3 +58,55 @@ def test_all_names_the_kinds_that_a_role_reads_or_writes(role: str) -> None:
     written = {name for name, kind in schema.kinds.items() if role in kind.writing_roles}
     assert granted == read | written
     assert scope_for(schema, role, "none", unit="school-1", is_issuer=False).kinds == ()
+
+
+def terms_at(school: str) -> list[str]:
+    return ["--role=clerk", f"--school={school}", "--kinds=all", "--since=2024-01-01", "--until=2099-01-01"]
+
+
+@pytest.mark.slow
+def test_a_restored_registrar_knows_her_schools_and_their_clerks(tmp_path: Path, nodes: Nodes) -> None:
+    district = founded(tmp_path)["district"]
+    here = ("--dir", district.directory)
+    nodes.serve(district)
+    grant_by_command(district, "clerk")
+    restore = back_up(district, tmp_path / "night")
+    nodes.end()
+    shutil.rmtree(district.directory)
+    ask(*restore)
+    nodes.serve(district)
+    at_rest(nodes)
+
+    def admit(home: str, *options: str, code: int = 0) -> str:
+        joined = ask("join", district.invitation, "--school=school-1", "--home", tmp_path / home, code=None)
+        rights = ("--role=clerk", "--until=2099-01-01")
+        return say("admit", joined["check_code"], *rights, *options, *here, code=code)
+
+    days = ("--since", date.today(), "--like=2024-01-01", "-o", tmp_path / "schools.csv")
+    assert [row["school"] for row in ask("staff", "recorded", *days, *here)["schools"]] == ["school-1"]
+    stranger = key("stranger").public_key.hex()
+    look_alike = terms_at("sch\N{CYRILLIC SMALL LETTER O}ol-1")
+    said = say("staff", "grant", stranger, *look_alike, "--title=Oak", *here, code=2)
+    assert "looks like the existing code school-1" in said
+    assert "Oakfield Community School" in admit("renaming", "--title=Elm", code=2), "the old name is shown"
+    said = admit("second", "--yes")
+    assert "have not granted" not in said and "Only one person" not in said
+
+
+@pytest.mark.slow
+def test_grants_that_wait_for_the_node_name_their_school_too(tmp_path: Path, nodes: Nodes) -> None:
+    district = founded(tmp_path)["district"]
+
+    def grant(name: str, *names: str, code: int) -> None:
+        staff = key(name).public_key.hex()
+        say("staff", "grant", staff, *terms_at("school-1"), *names, "--dir", district.directory, code=code)
+
+    nodes.serve(district)
+    grant("first", "--title=Oak", code=0)
+    nodes.end()
+    grant("second", "--title=Elm", code=5)
+    grant("third", code=5)
+    nodes.serve(district)
+    grant("fourth", code=0)
+    _, schools = unlock_with_schools(open_agency(district.directory), None)
+    assert [scope.about and scope.about.title for _, scope in schools.granted] == ["Oak", *["Elm"] * 3]
