@@ -342,6 +342,10 @@ class AccessJournal:
             school = self._keys.school_tag(record.pseudonym, _ERASING)
             self._database.insert("erasure_asked", act=record.hash, due=due, school=school)
 
+    def erasures_asked(self) -> list[bytes]:
+        """Return the hashes of all requests to erase that were not carried out yet."""
+        return self._database.column("SELECT act FROM erasure_asked")
+
     def erasures_at(self, prefix: bytes) -> list[bytes]:
         """Return the hashes of the requests to erase that were not carried out yet at a school."""
         query = "SELECT act FROM erasure_asked WHERE school = ? ORDER BY act"
