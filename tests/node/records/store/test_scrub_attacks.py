@@ -9,13 +9,16 @@ from pathlib import Path
 
 import pytest
 
+from ledger.origin import Place
 from node.directory.stored_passphrase import read_stored_passphrase
 from node.records.intake.record_healing import RecordHealing
 from node.records.store.datakeys import KeyAbsence
+from node.records.store.losses import Loss
 from node.records.store.record_rows import DamagedRecord
 from node.records.store.scrub import Scrub
 from node.service.node import open_node
-from node.store.database import prefix_of
+from node.store.database import Damaged, prefix_of
+from pledger.protocol.submission import Submission
 from tests.releases.release import RELEASES, Release
 from tests.support.agencies import found_agencies, records_of
 from tests.support.staff_requests import LocalAgency
@@ -47,6 +50,29 @@ def test_entries_whose_ids_begin_alike_are_no_damage(
             monkeypatch.setattr(module, "prefix_of", lambda id_: prefix_of(first if id_ == second else id_))
     local.take(local.agency.grant(), *entries)
     scrub_of(local).check_all()
+
+
+def test_after_a_loss_only_the_earlier_entries_are_not_compared_with_their_signed_root(
+    local: LocalAgency,
+) -> None:
+    stores = local.node.stores
+    earlier, later = (local.agency.entry(records_of(pupil)) for pupil in ("anna", "boris"))
+    local.take(local.agency.grant(), earlier)
+    end = Place(1, local.node.own.sequencer.state.size)
+    stores.losses.note(Loss(id=bytes(32), reason="keys", day=1, since=0, place=end))
+    local.take(later)
+    scrub_of(local).check_all()
+
+    def change_padding(submission: Submission) -> None:
+        with stores.database.transaction():
+            command = "UPDATE body_entry SET padding_seed = zeroblob(length(padding_seed)) WHERE entry_id = ?"
+            stores.database.write(command, (submission.entry.header.entry_id,))
+
+    change_padding(earlier)
+    scrub_of(local).check_all()
+    change_padding(later)
+    with pytest.raises(Damaged):
+        scrub_of(local).check_all()
 
 
 def test_a_main_branch_that_is_replaced_during_a_round_is_no_damage(local: LocalAgency) -> None:
