@@ -18,6 +18,7 @@ import pytest
 from ledger.errors import StoreError
 from node.store.database import Schema, batches
 from node.store.sqlite import SqliteDatabase
+from tests.support.read_only import read_only_copy
 
 NOTES = Schema(part="notes", steps=(("CREATE TABLE note (id INTEGER PRIMARY KEY, text BLOB NOT NULL)",),))
 REPOSITORY = Path(__file__).resolve().parents[3]
@@ -128,6 +129,26 @@ def test_a_read_only_database_is_named_and_can_be_read(database: SqliteDatabase)
     database.rows("PRAGMA query_only = OFF")
     add(database, b"after")
     assert texts(database) == [b"before", b"after"]
+
+
+@pytest.mark.parametrize(
+    ("ends", "expected"),
+    [(["", "-wal", "-shm"], [b"settled", b"newest"]), (["", "-wal"], None), ([""], [b"settled"])],
+    ids=["killed", "without the index", "without side files"],
+)
+def test_a_read_only_folder_shows_all_its_commits_or_is_refused(
+    database: SqliteDatabase, ends: list[str], expected: list[bytes] | None
+) -> None:
+    add(database, b"settled")
+    database.checkpoint()
+    add(database, b"newest")
+    with read_only_copy([Path(f"{database.path}{end}") for end in ends]) as folder:
+        if expected is None:
+            with pytest.raises(StoreError, match=r"newest entries are in a\.db-wal.*write access"):
+                SqliteDatabase.open_read_only(folder / "a.db", [NOTES])
+        else:
+            with SqliteDatabase.open_read_only(folder / "a.db", [NOTES]) as copy:
+                assert texts(copy) == expected
 
 
 def test_a_second_writer_is_told_that_the_database_is_locked(database: SqliteDatabase) -> None:
