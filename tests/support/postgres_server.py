@@ -19,8 +19,8 @@ import pytest
 
 USER = "pledger"
 STANDBY = "pledger_standby"
-_FOR_TESTS = ("fsync=off", "shared_buffers=32MB")
-"""Without fsync: what a killed server wrote is there, as the machine goes on."""
+_FOR_TESTS = ("shared_buffers=32MB",)
+"""A node refuses ``fsync=off``. In memory, fsync costs nothing."""
 START_S = 60
 _numbers = itertools.count()
 

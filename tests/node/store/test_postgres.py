@@ -18,9 +18,10 @@ from ledger.errors import StoreError
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store import lease
 from node.store.connect import is_begun, open_database, open_read_only
-from node.store.database import Database, Schema
+from node.store.database import CannotCommit, Database, Schema
 from node.store.lease import Lease
-from node.store.postgres import _SETTINGS
+from node.store.postgres import _SETTINGS, PostgresDatabase
+from tests.support.agencies import wait_for
 from tests.support.postgres_server import PostgresServer
 
 NOTES = Schema(part="notes", steps=(("CREATE TABLE note (id INTEGER PRIMARY KEY, text BLOB NOT NULL)",),))
@@ -201,3 +202,32 @@ def test_each_use_of_a_lost_connection_repeats_the_servers_words(postgres: Postg
         for use in (database.rows, database.write):
             with pytest.raises(StoreError, match="due to administrator command"):
                 use("SELECT 1")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("setting", ["fsync", "full_page_writes"])
+def test_a_server_that_could_lose_a_commit_is_refused_until_the_advice_is_followed(
+    own_postgres: PostgresServer, setting: str
+) -> None:
+    address = own_postgres.new_database()
+    refusal = f"could lose confirmed records in a power cut \\({setting} = off"
+
+    def commit() -> None:
+        with database.transaction():
+            database.write("INSERT INTO note (id, text) VALUES (1, ?)", (b"text",))
+
+    with open_database(address, [NOTES]) as database:
+        own_postgres.configure(setting, "off")
+        wait_for(lambda: database.value(f"SHOW {setting}") == "off", "the setting")
+        with pytest.raises(CannotCommit, match=refusal):
+            commit()
+        with pytest.raises(CannotCommit, match=refusal):
+            open_database(address, [NOTES])
+        with pytest.raises(CannotCommit, match=refusal) as refused:
+            PostgresDatabase.check_server(address)
+        with open_read_only(address, [NOTES]) as reading:
+            assert reading.rows("SELECT * FROM note") == []
+        for statement in re.findall(r"(?:ALTER|SELECT) .*?;", str(refused.value)):
+            own_postgres.query(statement)
+        wait_for(lambda: database.value(f"SHOW {setting}") == "on", "the setting")
+        commit()
