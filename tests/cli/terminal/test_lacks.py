@@ -87,6 +87,17 @@ def test_commands_that_read_print_a_line_to_fill_in_too(founder: NewUser, secret
     assert "district/1/0" in auditor.say(*typed[1:])
 
 
+def test_a_repair_takes_one_refusal_although_it_has_subcommands(founder: NewUser) -> None:
+    stored = founder.directory.with_suffix(".passphrase")
+    secrets = {
+        "NODE_PASSPHRASE_FILE": shutil.move(stored, founder.home / "moved"),
+        "ROOT_PASSPHRASE_FILE": from_sheet(founder, "Root key"),
+    }
+    line = filled_in(founder, "repair", "--reason", "restored", **secrets)
+    assert line[:3] == ["repair", "--reason", "restored"]
+    assert founder.ask(*line)["origin"].endswith("/2")
+
+
 def test_a_class_without_a_year_in_its_name_is_asked_for_it(founder: NewUser, secret: Path) -> None:
     values = {"FIRST_DAY": "today", "NOTICE_DAY": "today", "HOW": "new", "NOTICE": "model", "YEAR": 3}
     typed = ("enrol", "p1", "Ann Lee", "--class", "Oak", "--passphrase-file", secret)
