@@ -15,7 +15,18 @@ from node.service.status_page import StatusPage, page_health
 from pledger.protocol.messages import Request
 from pledger.theme.fork_drawing import fork_lines
 from pledger.theme.style import source_hash
-from tests.support.forking_nodes import FIRST, OWNER, SECOND, certified, enrol, fork_by_restoring, mend
+from tests.support.forking_nodes import (
+    FIRST,
+    OWNER,
+    SECOND,
+    certified,
+    enrol,
+    fork_by_restoring,
+    mend,
+    open_second_era,
+    plan,
+    start_certified,
+)
 from tests.support.virtual_network import Net, Peer, net_of
 
 pytestmark = pytest.mark.slow
@@ -120,18 +131,31 @@ def test_a_fork_is_shown_to_everybody_with_its_evidence(tmp_path: Path) -> None:
         assert net.run(other.service.answer(Request(method="GET", path=place))).status == 200
 
 
+def test_a_restore_is_not_counted_as_a_fork(tmp_path: Path) -> None:
+    with net_of(tmp_path, "district", "sport", "centre") as net:
+        start_certified(net)
+        open_second_era(net, plan(net, reason_code="restored"))
+        net.wait_for(lambda: certified(net, SECOND), 120)
+        for peer in net.peers.values():
+            text, page = look(peer)
+            assert "open: 0, repaired: 0" in text and "This node knows of no forks" in text
+            assert "began era 2 of its log. The agency gave the reason “the node was restored" in text
+            assert "two versions" not in text and 'class="fork"' not in page
+
+
 def test_a_repair_is_drawn_as_planned_and_then_as_published(tmp_path: Path) -> None:
     with net_of(tmp_path, "district", "sport", "centre") as net:
         fork_by_restoring(net)
         assert 'class="fork"' not in look(net.peers["sport"])[1]
-        plan = "\n".join(fork_lines(mend(net).graph, "en"))
-        assert "would be closed" in plan and re.search(
-            "o<--' +moved: 2 entries +district/2/1-2, planned", plan
+        drawn = "\n".join(fork_lines(mend(net).graph, "en"))
+        assert "would be closed" in drawn and re.search(
+            "o<--' +moved: 2 entries +district/2/1-2, planned", drawn
         )
         net.wait_for(lambda: certified(net, SECOND), 120)
         for peer in net.peers.values():
             text, _ = look(peer)
             assert "moved: 2 entries; district/2/1-2, certified" in text and "closed by a repair" in text
+            assert "open: 0, repaired: 1" in text and "without a fork" not in text
         enrol(net, [200, 201])
         owner = net.peers[OWNER]
         last = owner.node.own.sequencer.state.size - 1
