@@ -510,11 +510,17 @@ def is_background_job() -> bool:
 
 
 def stop_signals() -> list[signal.Signals]:
-    """Return the signals that ask a server to stop. SIGHUP is left out if nohup has disabled it."""
+    """Return the signals that ask a process to stop. SIGHUP is left out if nohup has disabled it."""
     signals = [signal.SIGTERM, signal.SIGINT]
     if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
         signals.append(signal.SIGHUP)
     return signals
+
+
+def call_in_forked_child(function: Callable[[], None]) -> None:
+    """Call ``function`` in each process that this process forks from now on. Windows does not fork."""
+    if sys.platform != "win32":
+        os.register_at_fork(after_in_child=function)
 
 
 def as_typed(words: Iterable[object]) -> str:
