@@ -13,6 +13,7 @@ import os
 import signal
 import sys
 import threading
+import time
 from contextlib import suppress
 from types import FrameType
 
@@ -33,9 +34,7 @@ def interrupt_on_signals() -> None:
         if received:  # both the kernel and the shell send SIGHUP, and the second must not stop the clean-up
             return
         received.append(number)
-        deadline = threading.Timer(CLEAN_UP_MAX_S, os._exit, [_KILLED_BY + number])
-        deadline.daemon = True
-        deadline.start()
+        threading.Thread(target=_exit_when_late, args=[number], daemon=True).start()
         on_ctrl_c = signal.getsignal(signal.SIGINT)  # that of asyncio first cancels the running task
         (on_ctrl_c if callable(on_ctrl_c) else signal.default_int_handler)(signal.SIGINT, frame)
 
@@ -54,3 +53,8 @@ def interrupt_on_signals() -> None:
     system.call_in_forked_child(restore_defaults)  # a worker must not clean up its parent's files
     for number in numbers:
         signal.signal(number, interrupt)
+
+
+def _exit_when_late(number: int) -> None:
+    time.sleep(CLEAN_UP_MAX_S)
+    os._exit(_KILLED_BY + number)

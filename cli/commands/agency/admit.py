@@ -18,7 +18,7 @@ from cli.commands.agency.agency_prompts import (
     warn_of_ending_rights,
 )
 from cli.commands.agency.new_agency import ask_networks, ask_school_details, network_lacks
-from cli.commands.agency.registrar import unlock_with_schools
+from cli.commands.agency.registrar_prompts import unlock_with_schools
 from cli.commands.agency.roster_text import (
     ballot_lines,
     ballot_value,

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.commands.agency.registrar_prompts import unlock_with_schools, unlock_with_scopes
 from cli.terminal import output
 from cli.terminal.options import (
     HEX32,
@@ -81,7 +82,6 @@ from pledger.workspace.sync.receipts import place_in
 if TYPE_CHECKING:
     from node.admin.staff.grants import AgencyDirectory, SentEntry, StaffGrant
     from node.admin.staff.renewal import RenewalPlan, Widening
-    from node.admin.staff.schools import Schools
 
 
 def agency_options(function: Decorated) -> Decorated:
@@ -229,7 +229,7 @@ def renew_command(
     agency = open_agency(directory, url)
     with output.progress() as progress:
         authority = newest_authority(agency, progress, output.remark)
-    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+    registrar, scopes = unlock_with_scopes(agency, authority, passphrase_file)
     grants = _grants_at(school, authority, scopes)
     if until is None:
         _widen(agency, registrar, authority, grants, keys, yes=yes)
@@ -420,7 +420,7 @@ def revoke_command(
         suspect_from, count = (
             grants.find_suspect_entries(agency, key, start, progress) if start else (None, 0)
         )
-    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+    registrar, scopes = unlock_with_scopes(agency, authority, passphrase_file)
     rows = _staff_rows(authority, [key], partial(_rights_in, scopes), {})
     preview: list[Part] = [_staff_table(own, agency.roster.record_schema, rows, HOLDER_COLUMNS)]
     if isinstance(start, datetime.datetime):
@@ -557,7 +557,7 @@ def _list_grants(
     narrow: list[Widening] = []
     try:
         if agency and authority.grants:
-            _, scopes = _unlock_with_scopes(agency, authority, passphrase_file, school)
+            _, scopes = unlock_with_scopes(agency, authority, passphrase_file, school)
             if school:
                 authority = grants_of_school(authority, scopes, school)
             rights_of = partial(_rights_in, scopes)
@@ -666,32 +666,6 @@ RightsOf = Callable[[Grant], Sequence[Scope | StaffKey]]
 
 def _rights_in(scopes: Mapping[bytes, Scope], grant: Grant) -> list[Scope]:
     return [scopes[grant.scope]] if grant.scope in scopes else []
-
-
-def _unlock_with_scopes(
-    agency: AgencyDirectory, authority: Authority, passphrase_file: Path | None, school: str | None = None
-) -> tuple[SigningKey, Mapping[bytes, Scope]]:
-    """Return the registrar's key, and the result of `read_scopes`. Warn if some scopes are unreadable."""
-    from cli.commands.agency.agency_prompts import node_passphrase
-    from node.admin.staff.renewal import read_scopes
-
-    passphrase = node_passphrase(agency.path, passphrase_file)
-    registrar = agency.unlock(passphrase)
-    scopes, failure = read_scopes(agency, registrar, passphrase, authority, school)
-    granted = {placed.grant.scope for grants in authority.grants.values() for placed in grants}
-    if failure is not None and not granted <= scopes.keys():
-        output.remark(say("the grants of other registrars cannot be read here: {problem}", failure))
-    return registrar, scopes
-
-
-def unlock_with_schools(agency: AgencyDirectory, passphrase_file: Path | None) -> tuple[SigningKey, Schools]:
-    """Return the registrar's key, and the agency's schools. The node need not run."""
-    from node.admin.staff.schools import known_authority, read_schools
-
-    with output.progress() as progress:
-        authority = known_authority(agency, progress, output.remark)
-    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
-    return registrar, read_schools(agency, registrar, authority, scopes)
 
 
 def _rights_at_school(home: Path, passphrase_file: Path | None) -> RightsOf:

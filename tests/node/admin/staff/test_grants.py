@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.commands.agency.registrar import unlock_with_schools
+from cli.commands.agency.registrar_prompts import unlock_with_schools
 from node.admin.staff.grants import open_agency, scope_for
 from tests.support.agencies import PASSPHRASE, SCHOOL, Nodes
 from tests.support.memory_ledger import World, key
