@@ -41,6 +41,7 @@ async function fetched(url, options, node = null) {
     });
     const retryForMs = RETRY_FOR_MS[response.status];
     if (!retryForMs || NOT_RETRIED.includes(parsedJson(body).code)) return {response, body, mayBeDone};
+    if (parsedJson(body).code === "node.stopped") throw new Problem("stopped");
     const isReadOnly = node && parsedJson(body).code === "node.store";
     if (isReadOnly && AWAITS_REPAIR.includes((await presentStatus(node)).cause)) throw new Problem("stopped");
     since[response.status] = since[response.status] || Date.now();

@@ -12,7 +12,7 @@ from pledger.api.results import Problem, Rejected
 from pledger.drafts.rows import LOCAL_ID
 from pledger.errors import CellProblem, ListRefused, check_not_empty
 from pledger.i18n import in_language
-from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
+from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal, needs_operator
 
 
 @contextmanager
@@ -29,6 +29,12 @@ def public_errors(**arguments: str) -> Iterator[None]:
         problems = (Problem(index=None, code=one.rule.name, text=one.detail) for one in error.violations)
         raise Rejected(problems) from None
     except ProblemAnswer as error:
+        if needs_operator(error):
+            raise Unreachable(
+                "{code}: {detail}. Tell the operator. Anything that was signed is safe in the outbox",
+                code=error.problem.code,
+                detail=error.problem.detail,
+            ) from error
         if not is_refusal(error.problem.status):
             raise Unreachable(
                 "{code}: {detail}", code=error.problem.code, detail=error.problem.detail

@@ -13,7 +13,7 @@ from ledger.proofs.certificate import NamedProof
 from ledger.records.slip import link_key, open_name
 from ledger.sentence import Sentence
 from pledger.client.http_client import HttpClient
-from pledger.protocol.messages import DAMAGED, ProblemAnswer, Procedure, Unreachable
+from pledger.protocol.messages import DAMAGED, STOPPED, ProblemAnswer, Procedure, Unreachable
 from pledger.protocol.node_name import fetch_identity
 from pledger.protocol.signed_request import Asker, OfFamily, send_signed, sign_as
 
@@ -25,6 +25,10 @@ _REFUSALS = {
     ),
     "node.undecided": Sentence(
         "this link is paused, for example because its server was restored. The certificate may still be "
+        "genuine: ask its holder for the saved file, or ask the issuer"
+    ),
+    STOPPED: Sentence(
+        "the link's server shows nothing until its operator has repaired it. The certificate may still be "
         "genuine: ask its holder for the saved file, or ask the issuer"
     ),
     DAMAGED: Sentence(

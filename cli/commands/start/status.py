@@ -31,14 +31,15 @@ from cli.terminal.options import (
     refuse_workspace_passphrase,
 )
 from cli.terminal.steps import next_steps, step_lines, steps_value
-from cli.wording.advice import CALL_THE_OPERATOR
+from cli.wording.advice import CALL_THE_OPERATOR, advice_for_code
 from cli.wording.answer import Part
 from ledger.errors import LedgerError
 from pledger.base.files import is_present
 from pledger.base.keyfile import read_passphrase
 from pledger.client.http_client import HttpClient
-from pledger.i18n import say
-from pledger.protocol.status import fetch_status
+from pledger.i18n import say, translated
+from pledger.protocol.messages import STOPPED
+from pledger.protocol.status import STOPPED_CAUSES, NodeStatus, fetch_status
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import KEY_FILE, WorkspaceFolder, open_workspace
 from pledger.workspace.store.outbox import count_stages
@@ -138,7 +139,9 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
         view = _fetch_own_status(workspace)
         node = node_section(url, view.status)
         if view.status.waiting:
-            node = joined_sections(node, Section(lines=[say(CALL_THE_OPERATOR)]))
+            is_stopped = isinstance(view.status, NodeStatus) and view.status.cause in STOPPED_CAUSES
+            advice = advice_for_code(STOPPED).page_todo if is_stopped else CALL_THE_OPERATOR
+            node = joined_sections(node, Section(lines=[translated(advice)]))
     except LedgerError as error:
         problem = output.text_of(error)
         view = None

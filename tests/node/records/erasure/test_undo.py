@@ -39,7 +39,7 @@ def test_a_forked_node_destroys_nothing_at_a_familys_request(
     """The other branch may have the undo."""
     erasure = ask_to_erase(office, parent)
     school.node.own.gate.stop(Cause.FORKED, "it has forked")
-    assert parent.ask("withdraw", record=erasure) == "node.store"
+    assert parent.ask("withdraw", record=erasure) == "node.stopped"
     for day in (7, 30):
         office.later(days=day)
         assert school.node.stores.bodies.state(MARK.hash) == "held"
