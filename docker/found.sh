@@ -77,7 +77,7 @@ The ledger of three agencies is founded, and their nodes start now. Status pages
 In another terminal, in the folder docker: become a clerk, enrol a pupil, and verify. The first command prints the CODE.
     docker compose exec district pledger join '$(invitation)' --school school-1
     docker compose exec district pledger admit CODE --role clerk --until $(date -u -d '+1 year' +%F) --title 'School 1' --yes
-    docker compose exec district pledger enrol p1 'Nadia Fernleigh' --class 10A --since $(date -u +%F) --how new --notice model --shown-on $(date -u +%F)
+    docker compose exec district pledger enrol p1 'Nadia Fernleigh' --class 10A --since $(date -u +%F) --how new --notice model --shown-on $(date -u +%F) --backup-folder /var/lib/pledger/
     docker compose exec district pledger verify
     docker compose exec district pledger status
 

@@ -132,7 +132,8 @@ run_single_agency() {
     until_true 60 "the single node is not healthy" is_healthy $name
     python3 -c 'import sys, urllib.request as web; web.urlopen(sys.argv[1])' "$(url district)/tweetnacl.js" \
         || fail "the node does not serve TweetNaCl"
-    "${clerk[@]}" enrol p1 "Nadia Fernleigh" --class 10A --since "$(date -u +%F)" --how new --notice model --shown-on "$(date -u +%F)" >/dev/null
+    "${clerk[@]}" enrol p1 "Nadia Fernleigh" --class 10A --since "$(date -u +%F)" --how new --notice model --shown-on "$(date -u +%F)" \
+        --backup-folder /var/lib/pledger >/dev/null
     docker rm "$(docker stop $name)" >/dev/null
     "${node[@]}" >/dev/null
     until_true 60 "the single node is not healthy in a new container" is_healthy $name

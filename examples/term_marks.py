@@ -1,4 +1,7 @@
-"""Enrols a pupil and records a term's marks; a second run signs nothing: python term_marks.py notice.txt"""
+"""Enrols a pupil and records a term's marks; a second run signs nothing: python term_marks.py notice.txt
+
+The first enrolment of a workspace needs PLEDGER_BACKUP_FOLDER, or a call of `Workspace.set_backup_folder`.
+"""
 
 import os
 import sys

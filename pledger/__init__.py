@@ -26,6 +26,7 @@ __all__ = [
     "Malformed",
     "Newcomer",
     "News",
+    "NoBackupFolder",
     "NoWorkspace",
     "Notice",
     "OtherWorkspace",
@@ -53,6 +54,7 @@ _MODULES = {
     "Malformed": "ledger.errors",
     "Newcomer": "pledger.workspace.pupils.newcomers",
     "News": "pledger.news",
+    "NoBackupFolder": "pledger.errors",
     "NoWorkspace": "pledger.errors",
     "Notice": "pledger.api.workspace",
     "OtherWorkspace": "pledger.errors",
@@ -80,7 +82,7 @@ if TYPE_CHECKING:
     from pledger.api.results import Problem, Receipt, Rejected, Result
     from pledger.api.workspace import Notice, Workspace
     from pledger.drafts.facts import Fact
-    from pledger.errors import Busy, NoWorkspace, OtherWorkspace
+    from pledger.errors import Busy, NoBackupFolder, NoWorkspace, OtherWorkspace
     from pledger.news import News
     from pledger.protocol.messages import Unreachable
     from pledger.workspace.families.certificates import Certificate

@@ -26,6 +26,16 @@ def check_not_empty(name: str, text: str) -> None:
         raise Usage("{name} is empty: give it a value. In a script, check where the value comes from", name)
 
 
+class NoBackupFolder(Usage):
+    """The first enrolment needs a second place for the names: a backup folder or a colleague.
+
+    Example::
+
+        except NoBackupFolder:
+            school.set_backup_folder("/mnt/backup")
+    """
+
+
 class Undone(LedgerError):
     """A prerequisite is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 

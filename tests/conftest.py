@@ -22,7 +22,7 @@ from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.disk_failures import small_disk
 from tests.support.earlier_years import since_2024
 from tests.support.eras import era
-from tests.support.home_folder import empty_home
+from tests.support.home_folder import empty_backup_folder, empty_home
 from tests.support.postgres_server import own_postgres, place, postgres
 from tests.support.tweetnacl import fetched_tweetnacl, with_tweetnacl, without_npm
 from tests.support.unforeseen import nothing_unforeseen, unforeseen
@@ -116,6 +116,13 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
     if os.environ.get("NO_SKIPS") or (os.environ.get("CI") and "apt install" in str(report.longrepr)):
         report.outcome, report.longrepr = "failed", f"CI must not test less: {report.longrepr}"
     return report
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _own_backup_folder() -> Iterator[None]:
+    """The fixtures of two modules make clerks with the same key, who must not find each other's backups."""
+    with empty_backup_folder():
+        yield
 
 
 @pytest.fixture(autouse=True)

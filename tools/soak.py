@@ -42,6 +42,7 @@ from pledger.drafts.curricula import curricula
 from tests import clock
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, wait_for
 from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.home_folder import empty_backup_folder
 from tests.support.ports import free_ports
 from tests.support.postgres_server import PostgresServer, find_programs
 from tests.support.pupil_changes import refile
@@ -363,7 +364,7 @@ def main() -> None:
     programs = find_programs()
     nodes = Nodes()
     server = PostgresServer(programs) if programs else None
-    with tempfile.TemporaryDirectory(prefix="pledger-soak-") as folder:
+    with tempfile.TemporaryDirectory(prefix="pledger-soak-") as folder, empty_backup_folder():
         try:
             world = found(Path(folder), asked.seed, nodes, server)
             world.note(f"seed {asked.seed}" + ("" if server else "; no PostgreSQL here: all on SQLite"))

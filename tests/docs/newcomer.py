@@ -35,6 +35,7 @@ class Newcomer:
                 now().date()
             ),
             "Enrolled since when? (YYYY-MM-DD)": str(now().date()),
+            "Backup folder": "~",
             "Number of your choice": "1",
             "Has the family been given this notice, and do you want to sign these values?": "y",
             "Vote for version {version} of the roster?": "y",

@@ -32,7 +32,12 @@ def begun(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Type the page's first commands, with a free port, and let the node run."""
     export, init, run = map(shlex.split, blocks("sh")[0].splitlines())
     monkeypatch.setenv("HOME", str(tmp_path))
-    for name in ("PLEDGER_DIR", "PLEDGER_PASSPHRASE_FILE", "PLEDGER_ROOT_PASSPHRASE"):
+    for name in (
+        "PLEDGER_DIR",
+        "PLEDGER_PASSPHRASE_FILE",
+        "PLEDGER_ROOT_PASSPHRASE",
+        "PLEDGER_BACKUP_FOLDER",
+    ):
         monkeypatch.delenv(name, raising=False)
     for name, value in (word.split("=") for word in export[1:]):
         monkeypatch.setenv(name, os.path.expanduser(value))

@@ -183,6 +183,7 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
     "agency sign roster.json": lambda reader: reader.user.run(*reader.words(examples_of("roster draft")[0])),
     "agency post card": restart_node,
     "node restore": prepare_restore,
+    "workspace backup-folder": lambda reader: reader.user.environment.update(PLEDGER_BACKUP_FOLDER=None),
 }
 """The start of an example, and what the person has done before."""
 

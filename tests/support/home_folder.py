@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from pledger.base.system import BACKUP_VARIABLE
+
 TOOL_SETTINGS = {
     "PIP_CONFIG_FILE": ".config/pip/pip.conf",
     "PIP_CACHE_DIR": ".cache/pip",
@@ -22,9 +24,24 @@ TOOL_SETTINGS = {
 
 
 @contextmanager
+def empty_backup_folder() -> Iterator[None]:
+    """Give all workspaces a backup folder, as a script would. To be asked for one, delete the variable."""
+    with (
+        tempfile.TemporaryDirectory(prefix="pledger-backup-") as folder,
+        pytest.MonkeyPatch.context() as patch,
+    ):
+        patch.setenv(BACKUP_VARIABLE, folder)
+        yield
+
+
+@contextmanager
 def empty_home() -> Iterator[None]:
-    """Replace the home folder by an empty one, which is deleted afterwards."""
-    with tempfile.TemporaryDirectory(prefix="pledger-home-") as home, pytest.MonkeyPatch.context() as patch:
+    """Replace the home folder and the backup folder by empty ones, which are deleted afterwards."""
+    with (
+        tempfile.TemporaryDirectory(prefix="pledger-home-") as home,
+        empty_backup_folder(),
+        pytest.MonkeyPatch.context() as patch,
+    ):
         for variable, name in TOOL_SETTINGS.items():
             if variable not in os.environ and (Path.home() / name).exists():
                 patch.setenv(variable, str(Path.home() / name))

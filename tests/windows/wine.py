@@ -70,6 +70,7 @@ class Windows:
             "WINEDEBUG": "-all",
             "WINEDLLOVERRIDES": f"{','.join(SWITCHED_OFF)}=d;{FROM_MICROSOFT}",
             "PLEDGER_PASSPHRASE": PASSPHRASE,
+            "PLEDGER_BACKUP_FOLDER": "C:\\users\\Public",
         }
 
     def control(self, *command: str, locale: str = WESTERN) -> int:

@@ -17,6 +17,7 @@ from pathlib import Path
 from types import ModuleType
 
 from tests import clock
+from tests.support.home_folder import empty_backup_folder
 from tools.bench import report, scale, summary
 from tools.bench.libsodium import CORES
 from tools.bench.measuring import Result, Size, compile_packages, scratch_folder
@@ -55,7 +56,7 @@ def main() -> None:
     parts = [options.only] if options.only else PARTS
     compile_packages()
     results = dict[str, list[Result]]()
-    with scratch_folder(options.scratch) as scratch:
+    with scratch_folder(options.scratch) as scratch, empty_backup_folder():
         _prepare(parts, Path(scratch), size)
         for part in parts:
             folder = Path(scratch) / part

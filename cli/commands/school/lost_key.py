@@ -64,6 +64,11 @@ def _steps_after_loss(settings: Settings, key: str) -> Sequence[tuple[str, str, 
         ("registrar", say("grants rights to the new key"), "pledger admit CODE"),
         (
             "you",
+            say("restore your backup if you know its passphrase; then you need no colleague"),
+            "pledger workspace restore BACKUP_FOLDER",
+        ),
+        (
+            "you",
             say("choose the shared folder, and read your check code out to a colleague"),
             "pledger workspace colleagues --join --shared-folder FOLDER",
         ),

@@ -34,6 +34,7 @@ from pledger.protocol.messages import ProblemAnswer, UnconfirmedAddress, Unreach
 from pledger.protocol.signed_request import ask_newest
 from pledger.workspace.catch_up import catch_up, fetch_missing_records
 from pledger.workspace.families.shares import fetch_ended_shares
+from pledger.workspace.opening import hold_session
 from pledger.workspace.recording.submit import submit_result
 from pledger.workspace.store.folder import WorkspaceFolder, open_workspace
 from pledger.workspace.store.hidden import HIDDEN
@@ -41,7 +42,7 @@ from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.sync.delivery import Delivery, Outcome
 from pledger.workspace.sync.erasures import Case, erasures_of
 from pledger.workspace.sync.receipts import ReceiptFinding
-from pledger.workspace.sync.session import Session, hold_session, time_text
+from pledger.workspace.sync.session import Session, time_text
 
 REPORTED_FINDINGS = ("certified", "moved", "sent_again", "contradicts", "cut_off")
 """The results of renewing a receipt that the JSON answer reports. The other results appear in ``outbox

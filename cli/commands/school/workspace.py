@@ -23,6 +23,7 @@ from cli.terminal.options import (
     passphrase_option,
 )
 from cli.terminal.prompts import (
+    open_session,
     take_passphrase,
     unlock_workspace,
     warn_of_cloud,
@@ -30,12 +31,32 @@ from cli.terminal.prompts import (
 )
 from pledger.errors import Usage
 from pledger.i18n import say
+from pledger.workspace.backup.renewal import choose_backup_folder
 from pledger.workspace.backup.restore import Restorer
 from pledger.workspace.backup.save import make_backup
+from pledger.workspace.store.backup_folder import backup_folder
 from pledger.workspace.store.folder import (
     open_workspace,
 )
 from pledger.workspace.sync.session import Session
+
+
+@command("backup-folder", "pledger workspace backup-folder /media/stick", "pledger workspace backup-folder")
+@click.argument("folder", type=FOLDER, required=False)
+@home_option
+@passphrase_option
+def backup_folder_command(*, folder: Path | None, home: Path, passphrase_file: Path | None) -> None:
+    """Choose, change or show the folder in which a backup of the names and scans is kept up to date.
+
+    The folder should be on another disk, and several workspaces can share it. The backup is encrypted, and
+    is renewed after each change of the register or of a scan. It has no records: after a restore they are
+    downloaded from the node.
+    """
+    with open_session(home, passphrase_file, exchanges=False) as session:
+        if folder:
+            choose_backup_folder(session, folder)
+        chosen = backup_folder(session.store)
+    output.show({"folder": chosen and str(chosen)}, say("Backup folder: {folder}", chosen or "-"))
 
 
 @command("backup", "pledger workspace backup /media/stick")
@@ -44,8 +65,8 @@ from pledger.workspace.sync.session import Session
 def backup_command(session: Session, folder: Path) -> None:
     """Back up your key, the register and the signed lists as one encrypted file in a folder.
 
-    Do this every week. The agency's node must be reachable. Backups expire: 15 to 30 days after the node
-    erases a record, older backups can restore only the pupils' names.
+    The agency's node must be reachable. Such backups expire: 15 to 30 days after the node erases a record,
+    older backups can restore only the pupils' names.
     """
     path = make_backup(session, folder)
     output.show({"backup": str(path)}, say("The backup is saved: {path}", path))
@@ -87,7 +108,7 @@ def restore_command(
 ) -> None:
     """Restore a backup, or show what to do after a forgotten passphrase or a lost key.
 
-    If FILE is a folder, the newest backup in it is used. Lists and pupils that are already in the workspace
+    If FILE is a folder, the newest backups in it are used. Lists and pupils that are already in the workspace
     are kept. The agency's node must be reachable, so that erased records are not restored.
 
     --lost needs no FILE and no passphrase; --set-aside belongs to it.
@@ -117,6 +138,7 @@ COMMANDS = [
     group(
         "workspace",
         "Back up and restore your workspace, and add colleagues.",
+        backup_folder_command,
         backup_command,
         restore_command,
     )

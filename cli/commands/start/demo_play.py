@@ -24,9 +24,11 @@ from cli.terminal.options import DEMO_VARIABLE, command, default_directory
 from ledger.errors import LedgerError
 from node.directory.running import noted_as_running, running_process
 from pledger.base.files import create_file, is_file, remove_files, replace_file
-from pledger.base.system import PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
+from pledger.base.system import BACKUP_VARIABLE, PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
 from pledger.errors import Usage
 
+BACKUPS = "backups"
+"""The backup folder of all clerks, inside the demo's folder. So nobody is asked for one."""
 LOOK_S = 0.5
 """Seconds between two looks for a request or a repair."""
 
@@ -37,6 +39,7 @@ def variables_of(folder: Path, agency: str) -> dict[str, str]:
         DEMO_VARIABLE: str(folder),
         "PLEDGER_DIR": str(folder / agency),
         "PLEDGER_HOME": str(folder / f"{agency}-clerk"),
+        BACKUP_VARIABLE: str(folder / BACKUPS),
         PASSPHRASE_FILE_VARIABLE: str(folder / "passphrase"),
         f"{ROOT_PASSPHRASE_VARIABLE}_FILE": str(folder / "root-passphrase"),
     }

@@ -11,20 +11,24 @@ from contextlib import suppress
 from datetime import date
 
 from cli.office.pages.setup import only_without_key
+from cli.office.parts.backup_folder import NEXT_PAGES, Postponed, question_page
 from cli.office.web.errors import describe_error
 from cli.office.web.jobs import Work
 from cli.office.web.responses import Answer, ErrorMessage, GoTo, Message, Page, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from cli.terminal.output import text_of
+from cli.wording.news import news_text
 from ledger.crypto import SigningKey
 from ledger.errors import LedgerError
-from pledger.errors import DamagedWorkspace, Undone
+from pledger.errors import CellProblem, DamagedWorkspace, Undone
 from pledger.i18n import say
+from pledger.workspace.backup.renewal import choose_backup_folder
 from pledger.workspace.backup.restore import Restorer
 from pledger.workspace.backup.save import LAST_BACKUP, make_backup
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.colleagues.completeness import queue_pupils
+from pledger.workspace.store.backup_folder import backup_folder
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.missing import MISSING, NAMES_ONLY
 
@@ -35,6 +39,28 @@ routes = Routes()
 def show_backup(office: Office, request: PageRequest) -> Answer:
     """Show the forms that save and restore a backup."""
     return _page(office)
+
+
+@routes.form("backup/folder/{then}")
+def choose_folder(office: Office, request: PageRequest) -> Job:
+    """Ask for the backup folder, write the backup there, and go on to the page that the user wanted."""
+    then = request.text("then") if request.text("then") in NEXT_PAGES else "classes"
+    if "folder" not in request.fields:
+        return question_page(then)
+    folder = request.path("folder")
+    session = yield say("Saving the backup")
+    warnings = tuple(
+        CellProblem(file="", text=news_text(one)) for one in choose_backup_folder(session, folder)
+    )
+    text = say("From now on the backup is kept up to date in {path}", folder)
+    return GoTo(NEXT_PAGES[then], Message(text, "wait" if warnings else "good", warnings))
+
+
+@routes.post("backup/later")
+def postpone(office: Office, request: PageRequest) -> Answer:
+    """Ask for the backup folder again only after the office has been locked."""
+    office.keep(Postponed(office.lock_count), Postponed.__name__)
+    return GoTo("classes")
 
 
 @routes.post("backup/save")
@@ -118,14 +144,18 @@ def _page(office: Office, *, lines: Sequence[str] = (), error: ErrorMessage | No
     workspace = office.workspace
     signer = office.signer
     last = tuple[str, ...]()
+    renewed_in = None
     if workspace and signer:
         with suppress(DamagedWorkspace):  # this page must work, so that the user can restore
-            last = LAST_BACKUP.read(SealedStore(workspace.database_path, signer))
+            store = SealedStore(workspace.database_path, signer)
+            last = LAST_BACKUP.read(store)
+            renewed_in = backup_folder(store)
     folder, day = last or ("", "")
     return page(
         "backup.html",
         is_new=signer is None,
         folder=folder,
+        renewed_in=renewed_in or "",
         last_day=date.fromisoformat(day) if day else None,
         lines=lines,
         error=error,

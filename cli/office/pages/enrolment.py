@@ -20,6 +20,7 @@ from cli.office.pages.pupils import (
 )
 from cli.office.pages.records import other_pupils, signing_texts
 from cli.office.pages.signing import SigningTexts, propose, propose_corrections, propose_draft, refusal_text
+from cli.office.parts.backup_folder import question_before_enrolment
 from cli.office.web.errors import refuse
 from cli.office.web.render import day, word
 from cli.office.web.responses import Answer, GoTo, Message, Page, PageRequest, page, path_of
@@ -137,6 +138,8 @@ def _new_pupil_form(
 
     If ``child`` is given, the page asks a question about this child. ``fault`` says what is missing.
     """
+    if question := question_before_enrolment(office, "add"):
+        return question
     view = office.view()
     classes = {class_address(school_class): school_class.name for school_class in classes_of(view.register)}
     return page(

@@ -1,1 +1,1 @@
-"""Saves and restores a workspace."""
+"""Saves and restores a workspace, and renews the backup of its names and scans."""

@@ -96,8 +96,14 @@ def recover_records(session: Session) -> LedgerError | None:
     Sends no request if nothing is missing. What has arrived before an error is stored.
     """
     _queue_shown_again(session)
-    if not MISSING.read(session.store).waiting:
-        return None
+    error = _fetch_round(session) if MISSING.read(session.store).waiting else None
+    missing = MISSING.read(session.store)
+    is_complete = not (missing.waiting or missing.failed or missing.hidden)
+    session.outbox.scans.release_early(are_records_complete=is_complete)
+    return error
+
+
+def _fetch_round(session: Session) -> LedgerError | None:
     fetched = _Round(session=session)
     error = None
     try:

@@ -17,6 +17,7 @@ from pledger.errors import CellProblem, ExistingRecord, ListRefused
 from pledger.i18n import say
 from pledger.protocol.messages import ReportedViolation
 from pledger.workspace.catch_up import catch_up
+from pledger.workspace.colleagues.second_place import check_may_enrol
 from pledger.workspace.model.pupil import Change
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import NOBODY, PupilNames
@@ -147,8 +148,11 @@ def submit_entries(
 ) -> SubmitResult:
     """Store signed entries, and return what happened to them.
 
-    Unless ``offline``, all waiting entries are sent. The result is only about ``entries``.
+    Unless ``offline``, all waiting entries are sent. The result is only about ``entries``. Raises
+    `NoBackupFolder`, and stores nothing, if the workspace's first names would have no second place.
     """
+    if entries and named.newcomers:
+        check_may_enrol(session)
     session.store_entries(entries, named)
     if offline or not entries:
         return submit_result(entries, None, drafts)

@@ -7,7 +7,7 @@ A hidden record stays in the entry, but the outbox omits it for pages, commands 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
 
 from ledger.records.erasure import ErasureProof, SlipEvent
@@ -57,6 +57,10 @@ class HiddenRecords:
             if reported.verdict != "kept":
                 hidden.update((name, *reported.earlier))
         return hidden
+
+    def destroyed(self) -> set[bytes]:
+        """Return the hashes of the hidden records that the node has destroyed. No backup may have them."""
+        return replace(self, requested=frozenset()).hashes()
 
     def pupils_with_proven(self) -> set[bytes]:
         """Return the pseudonyms of the pupils whose hidden copies this computer is going to destroy."""

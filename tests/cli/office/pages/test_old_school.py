@@ -16,6 +16,7 @@ from pledger.workspace.store.encrypted import SealedStore
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.eras import Era
+from tests.support.home_folder import empty_backup_folder
 from tests.support.office_client import unlocked_office
 from tests.support.pupil_changes import at_work
 from tools.bench.school_years import CLASS_SIZE, SUBJECTS, YEAR, enrol, local_id
@@ -103,7 +104,11 @@ def counts(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
 def test_only_a_pupil_s_own_history_grows_with_the_years(
     tmp_path: Path, nodes: Nodes, counts: Counter[str], era: Era
 ) -> None:
-    young, old = (costs(school(tmp_path / str(years), nodes, years, era), counts) for years in (2, 4))
+    def costs_after(years: int) -> dict[str, tuple[int, int]]:
+        with empty_backup_folder():  # both clerks have the same key
+            return costs(school(tmp_path / str(years), nodes, years, era), counts)
+
+    young, old = costs_after(2), costs_after(4)
     (young_rows, young_records), (old_rows, old_records) = young.pop("pupil"), old.pop("pupil")
     assert old == young
     assert (old_rows - young_rows, old_records - young_records) == (2 * 2, 2 * (1 + len(TAUGHT)))

@@ -29,7 +29,7 @@ from pledger.workspace.colleagues.reading_rights import reading_rights
 from pledger.workspace.families.slips import without_slip
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.encrypted import SealedValue
-from pledger.workspace.store.missing import MISSING, MissingRecords
+from pledger.workspace.store.missing import BACKUP, MISSING, NAMES_SAVED, MissingRecords
 from pledger.workspace.sync.school_name import refresh_registration
 from tests.support.agencies import Nodes, wait_for
 from tests.support.clerks import (
@@ -219,6 +219,7 @@ def test_only_what_a_colleague_has_missed_is_fetched(clerk: Clerk, family: HeldS
 
 def test_an_old_backup_gets_the_later_records_and_classes(clerk: Clerk, tmp_path: Path) -> None:
     (stick := tmp_path / "stick").mkdir()
+    NAMES_SAVED.remove(clerk.store, [BACKUP])  # as without a backup folder
     assert count_unsaved_names(view_of(clerk), None, now().date()) == 3
     clerk.type("workspace", "backup", stick)
     assert count_unsaved_names(view_of(clerk), None, now().date()) == 0
