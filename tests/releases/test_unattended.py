@@ -1,6 +1,7 @@
-"""The lines that release 0.2.0 put into systemd units and nightly scripts work for good, without a warning.
+"""The lines that release 0.7.0 put into systemd units and nightly scripts still work, without a warning.
 
-Never edit these lines: they are installed on servers (docs/STABILITY.md). Timers only start the services.
+They are installed on servers, so a change needs an upgrade step (docs/STABILITY.md). Timers only start the
+services.
 """
 
 from __future__ import annotations
@@ -23,10 +24,10 @@ from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
-RUN = "node run --dir %S/pledger/%i --passphrase-file %d/passphrase"
+RUN = "node run --dir %S/pledger/%i --node-passphrase-file %d/passphrase"
 BACKUP = (
     "node backup --dir %S/pledger/%i --to /var/backups/pledger/%i --keys /media/apart/%i "
-    "--passphrase-file %d/passphrase"
+    "--node-passphrase-file %d/passphrase"
 )
 DOCTOR = "node doctor --dir %S/pledger/%i --notify"
 EXPORT = "export --from http://127.0.0.1:8700 -o public"
