@@ -10,7 +10,6 @@ ever overwritten.
 
 from __future__ import annotations
 
-import hashlib
 import socket
 from collections.abc import Sequence
 from contextlib import ExitStack
@@ -25,7 +24,8 @@ from node.directory.config import FILE_BYTES_MAX, FILE_NAME, Config, parse_confi
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store import lease, rollback_guard
 from node.store.connect import is_begun, open_database
-from node.store.database import Database, Row, Schema
+from node.store.copies import copy_rows
+from node.store.database import Database, Schema
 from node.store.lease import Lease
 from pledger.base import system
 from pledger.base.files import read_file, replace_file
@@ -106,49 +106,3 @@ def _open_both(stack: ExitStack, places: Sequence[Path | str]) -> list[Database]
     """Open the databases of the log and of the data keys, until ``stack`` is closed."""
     schemas: tuple[Sequence[Schema], ...] = (SCHEMAS, KEY_SCHEMAS)
     return [stack.enter_context(open_database(*pair)) for pair in zip(places, schemas, strict=True)]
-
-
-def copy_rows(old: Database, new: Database, step: Progress) -> int:
-    """Copy all rows of all tables and read them back; return the number of rows.
-
-    A table of ``new`` that has rows already is only compared.
-    """
-    new.write("DELETE FROM lease")  # differs in each copy
-    copied = 0
-    old_tables = old.tables()
-    for table in new.tables():
-        if table not in old_tables:  # a database that is not upgraded yet may have fewer tables and columns
-            continue
-        columns = old_tables[table]
-        is_filled = new.row(f"SELECT 1 FROM {table} LIMIT 1") is not None
-        names = ", ".join(columns)
-        placeholders = ", ".join("?" * len(columns))
-        [(total,)] = old.rows(f"SELECT count(*) FROM {table}")
-        done = written = read_back = 0
-        for page in old.pages(f"SELECT {names} FROM {table}"):
-            if not is_filled:
-                new.write_many(f"INSERT INTO {table} ({names}) VALUES ({placeholders})", page)
-            written += _checksum(page)
-            step(table, done := done + len(page), total)
-        for page in new.pages(f"SELECT {names} FROM {table}"):
-            read_back += _checksum(page)
-            step(table, total, total)
-        if read_back != written and is_filled:
-            raise Conflict(
-                "{path}: this database already contains a node's data: give an empty database. If an "
-                "interrupted copy has left the data, delete both target databases (on a server, create them "
-                "again), and type the command again",
-                new.path,
-            )
-        if read_back != written:
-            raise StoreError(
-                "{path}: the copy of the table {table} differs from the original", path=new.path, table=table
-            )
-        copied += total
-    lease.begin_copy(new)
-    return copied
-
-
-def _checksum(page: Sequence[Row]) -> int:
-    """Return the sum of the hashes of some rows, which does not depend on their order."""
-    return sum(int.from_bytes(hashlib.sha256(repr(row).encode()).digest()) for row in page)
