@@ -116,6 +116,7 @@ class Identity:
     process: str | None = None
     cause: str | None = None
     sealing_key: str | None = None
+    version: str | None = None
 
 
 def identity_in(status: object) -> Identity:

@@ -21,8 +21,10 @@ from aiohttp import web
 
 from ledger.governance.public_records import Grant, format_governance, scope_commitment
 from ledger.records.record import Record
+from pledger.base.version import VERSION
 from pledger.protocol.entries import ENTRIES_PATH
 from pledger.protocol.messages import Request
+from pledger.protocol.release import RELEASE_HEADER
 from pledger.protocol.submission import Submission
 from tests.support.agencies import (
     Agency,
@@ -202,7 +204,8 @@ async def _send_all(url: str, requests: Sequence[Request], clients: int) -> floa
 def _session(address: str) -> aiohttp.ClientSession:
     """Return a client with its own address, because a node limits the requests from an address."""
     connector = aiohttp.TCPConnector(limit=1, local_addr=(address, 0))
-    return aiohttp.ClientSession(connector=connector, headers={"Date": formatdate(usegmt=True)})
+    headers = {"Date": formatdate(usegmt=True), RELEASE_HEADER: VERSION}
+    return aiohttp.ClientSession(connector=connector, headers=headers)
 
 
 async def _post_each(session: aiohttp.ClientSession, url: str, waiting: Iterator[Request]) -> None:

@@ -34,8 +34,10 @@ from node.records.family.slip_limits import CHANGES_A_YEAR, LIVE_MAX
 from node.scheduler import Scheduler
 from node.service.service import Service
 from node.witness.witness import ADD_CHECKPOINT_PATH
+from pledger.base.version import VERSION
 from pledger.protocol.entries import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
 from pledger.protocol.messages import Request, Response
+from pledger.protocol.release import RELEASE_HEADER
 from pledger.protocol.signed_request import REQUESTS_PATH, Action, Check, OfFamily, format_request
 from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of
 from tests.support.links import OF_FAMILY, LinkReader, terms
@@ -266,7 +268,7 @@ async def _send(
     async with aiohttp.ClientSession(connector=connector) as session:
         while time.monotonic() < end_s:
             path, body = draw()
-            headers = {"Date": formatdate(usegmt=True)}
+            headers = {"Date": formatdate(usegmt=True), RELEASE_HEADER: VERSION}
             method = "GET" if body is None else "POST"
             async with session.request(method, agency.url + path, data=body, headers=headers) as answer:
                 text = await answer.read()

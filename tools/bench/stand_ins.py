@@ -31,10 +31,12 @@ from node.api.routes import nothing_at
 from node.gossip.cosigning import RETRY_MIN_S, format_add_checkpoint
 from node.gossip.gossip import POLLS, WATCHED_MAX
 from node.witness.witness import ADD_CHECKPOINT_PATH
+from pledger.base.version import VERSION
 from pledger.protocol.heads import HEADS_PATH, HeadListHistory, HeadRow, decode_head_list, parse_query
 from pledger.protocol.messages import MSGPACK, TEXT, Request, Response
 from pledger.protocol.node_header import authenticated
 from pledger.protocol.node_name import NAME_HEADER, NodeName
+from pledger.protocol.release import RELEASE_HEADER
 from pledger.protocol.submission import Submission
 from tests.support.agencies import Agency
 from tests.support.forked_logs import MemoryBranch
@@ -103,7 +105,10 @@ class Network:
             for port in self._names:
                 await web.TCPSite(runner, self._real.host, port).start()
             connector = aiohttp.TCPConnector(limit=0)
-            async with aiohttp.ClientSession(self._real.url, connector=connector) as self._session:
+            headers = {RELEASE_HEADER: VERSION}
+            async with aiohttp.ClientSession(
+                self._real.url, connector=connector, headers=headers
+            ) as self._session:
                 yield
         finally:
             await runner.cleanup()

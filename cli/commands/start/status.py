@@ -38,6 +38,7 @@ from pledger.base.files import is_present
 from pledger.base.keyfile import read_passphrase
 from pledger.client.http_client import HttpClient
 from pledger.i18n import say
+from pledger.protocol.release import OtherRelease
 from pledger.protocol.status import fetch_status
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import KEY_FILE, WorkspaceFolder, open_workspace
@@ -142,9 +143,14 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
     except LedgerError as error:
         problem = output.text_of(error)
         view = None
+        if isinstance(error, OtherRelease):
+            line = say("The workspace cannot be used: {problem}", problem)
+            passphrase = None  # the node would not tell the rights either
+        else:
+            line = say("The node cannot be reached: {problem}", problem)
         node = Section(
             value={"url": url, "is_recording": False, "node_problem": problem},
-            lines=[say("The node cannot be reached: {problem}", problem)],
+            lines=[line],
             needs_attention=True,
         )
     rights = _rights_section(workspace, passphrase, is_reached=view is not None)
@@ -155,7 +161,9 @@ def _fetch_own_status(workspace: WorkspaceFolder) -> NodeView:
     """Return the status of the workspace's node; raise `Unreachable` if another node answers there."""
     target = workspace.target()
     with HttpClient(target.url, LOOK_TIMEOUT_S, node=target.node) as client:
-        return with_network(client.run(fetch_status()), client)
+        status = client.run(fetch_status())
+        client.check_release()
+        return with_network(status, client)
 
 
 def _outbox_section(workspace: WorkspaceFolder) -> Section:

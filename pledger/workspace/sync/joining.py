@@ -77,6 +77,7 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
     """Check the rosters of the node that an invitation names, and the card that its root key has signed."""
     with HttpClient(invitation.url, cancel=cancel) as client:
         files = invitation.copy_rosters(HttpSource(client))
+        client.check_release()
         rosters = invitation.read_rosters(files)
         agency = ask_agency(client)
         cards = client.run(read_cards(rosters, invitation.ledger_id))

@@ -390,12 +390,6 @@ def test_arguments_of_another_form_are_refused_before_anything_is_written(
     assert local.content() == before
 
 
-def test_a_workspace_of_release_0_6_0_may_ask_for_the_reason_of_a_loss(local: LocalAgency) -> None:
-    person = local.person()
-    old, new = (person.run(ask_staff("losses", terms, person.asker())) for terms in ({"with_reason": 1}, {}))
-    assert isinstance(old, dict) and old == new
-
-
 def test_a_malformed_answer_is_told_as_that(local: LocalAgency) -> None:
     """A node of another version causes `Malformed`, and no traceback."""
     person = local.person()
