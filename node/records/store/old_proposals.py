@@ -1,8 +1,12 @@
-"""Destroys the families' proposals in a database of release 0.5.0, the last release that took them.
+"""Stores the families' proposals that were waiting when a node was upgraded from release 0.2.0 to 0.5.0.
 
-The migration drops their tables. SQL cannot erase a data key, so the migration first lists the keys in
-``proposal_key``. The rows stay there until the operator has been told, because any command may be the first
-to open the database, and only ``node run`` has a log. So a database of release 0.6.0 may still have them.
+These releases let a family send an achievement with a photo to a clerk. A released migration step drops their
+tables, so the waiting proposals first move to the tables of `KEPT_SCHEMA`, with their data keys.
+`node.records.family.proposals` gives them to the clerk, and destroys them.
+
+SQL cannot erase a data key, so the step lists the keys of all that it drops in ``proposal_key``. These rows
+stay until the operator has been told, because any command may be the first to open the database, and only
+``node run`` has a log.
 """
 
 from __future__ import annotations
@@ -14,6 +18,28 @@ from node.records.store.stores import Stores
 from node.store.database import Database, Schema
 from pledger.base import jsonlog
 
+KEPT_SCHEMA = Schema(
+    part="kept_proposals",
+    steps=(
+        (
+            "CREATE TABLE kept_proposal (id BLOB NOT NULL PRIMARY KEY, sent INTEGER NOT NULL, "
+            "data_key INTEGER NOT NULL, sealed BLOB NOT NULL)",
+            "CREATE TABLE kept_proposal_content (id BLOB NOT NULL PRIMARY KEY, school BLOB NOT NULL, "
+            "data_key INTEGER NOT NULL, sealed BLOB NOT NULL)",
+            "CREATE INDEX kept_proposal_by_school ON kept_proposal_content (school, id)",
+        ),
+    ),
+    writers_only=(0,),
+)
+"""Has to be migrated before `SCHEMA`, which fills these tables."""
+_KEEP_WAITING = (
+    "INSERT INTO kept_proposal (id, sent, data_key, sealed) SELECT id, sent, data_key, sealed FROM proposal "
+    "WHERE sealed IS NOT NULL AND id IN (SELECT id FROM proposal_content)",
+    "INSERT INTO kept_proposal_content (id, school, data_key, sealed) SELECT id, school, data_key, sealed "
+    "FROM proposal_content WHERE id IN (SELECT id FROM kept_proposal)",
+    "DELETE FROM proposal WHERE id IN (SELECT id FROM kept_proposal)",
+    "DELETE FROM proposal_content WHERE id IN (SELECT id FROM kept_proposal)",
+)
 SCHEMA = Schema(
     part="proposals",
     steps=(
@@ -45,11 +71,12 @@ SCHEMA = Schema(
             "DROP TABLE muted_slip",
         ),
     ),
+    rescues=tuple((1, statement) for statement in _KEEP_WAITING),
 )
 
 
 def erase_keys(stores: Stores) -> None:
-    """Erase the proposals' data keys through the erasure journal, so that no older copy opens either."""
+    """Erase the dropped rows' data keys through the erasure journal, so that no older copy opens either."""
     listed = stores.database.column("SELECT number FROM proposal_key")
     if left := [number for number in listed if stores.data_keys.key(number) is not KeyAbsence.ERASED]:
         stores.erasures.add((), left)
@@ -57,7 +84,13 @@ def erase_keys(stores: Stores) -> None:
 
 
 def tell_operator(database: Database) -> None:
-    """Log how many proposals were waiting, and delete the list of keys. Call this after `erase_keys`."""
+    """Log how many proposals wait, and how many the upgrade by release 0.6.0 has destroyed.
+
+    This deletes the list of keys, so call it after `erase_keys`.
+    """
+    if count := database.value("SELECT count(*) FROM kept_proposal"):
+        detail = "the clerk who received families' proposals saves them: pledger workspace proposals FOLDER"
+        jsonlog.event("proposals.waiting", level=logging.WARNING, count=count, detail=detail)
     were_waiting = database.column("SELECT was_waiting FROM proposal_key")
     if count := sum(were_waiting):
         detail = "families can no longer propose achievements: they bring the diploma to the school office"

@@ -1,0 +1,48 @@
+"""``pledger workspace proposals``: saves the families' proposals that were waiting before an upgrade."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from cli.terminal import output
+from cli.terminal.options import FOLDER, command
+from cli.terminal.prompts import with_session
+from pledger.base.files import make_folder, replace_files
+from pledger.i18n import say
+from pledger.workspace.families.proposals import COLUMNS, fetch_proposals
+from pledger.workspace.sync.session import Session
+
+
+@command("proposals", "pledger workspace proposals proposals")
+@click.argument("folder", type=FOLDER)
+@with_session
+def proposals_command(session: Session, folder: Path) -> None:
+    """Save the unanswered achievements that families sent to you under release 0.2.0 to 0.5.0.
+
+    The node keeps each for 90 days after it was sent.
+    """
+    from pledger.workspace.reports.export import format_csv
+
+    table = fetch_proposals(session)
+    count = len(table.rows)
+    unreadable = count - len(table.photos)
+    value = {"count": count, "unreadable": unreadable}
+    if not count:
+        output.show(value, say("No proposal of a family is waiting for your key."))
+        return
+    path = folder / "proposals.csv"
+    photos = {folder / name: photo for name, photo in table.photos.items()}
+    make_folder(folder, mode=0o700)
+    replace_files({**photos, path: format_csv([COLUMNS, *table.rows])})
+    lines = [
+        say("Proposals saved in {path}: {number}", path=path, number=count),
+        say("Record those that you accept, then delete the folder: erasures do not reach it."),
+    ]
+    if unreadable:
+        lines.append(say("Proposals that cannot be read, and are only listed: {number}", unreadable))
+    output.show(value, *lines)
+
+
+COMMANDS = [proposals_command]
