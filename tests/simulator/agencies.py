@@ -17,7 +17,7 @@ from tests.support.memory_ledger import World
 
 def found(base: Path, names: tuple[str, ...], interval_s: float, *, is_fixed: bool) -> dict[str, Agency]:
     """Create a directory for each agency; with ``is_fixed`` the roster never changes, and runs share it."""
-    world = _world(names) if is_fixed else World(names, opened=False)
+    world = _world(names) if is_fixed else _new_world(names)
     return {name: join(base, world, name, names, interval_s) for name in names}
 
 
@@ -35,7 +35,11 @@ def join(base: Path, world: World, name: str, names: Iterable[str], interval_s: 
     return agency
 
 
-_world = cache(lambda names: World(names, opened=False))
+def _new_world(names: tuple[str, ...]) -> World:
+    return World(names, opened=False, urls={name: f"{SCHEME}{name}" for name in names})
+
+
+_world = cache(_new_world)
 
 
 def config_of(agency: Agency, names: Iterable[str], interval_s: float) -> str:

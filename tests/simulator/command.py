@@ -37,6 +37,11 @@ TALLY = {
     "agencies that joined": "joined",
     "agencies dropped": "left",
     "old key databases": "old keys",
+    "destroyed servers": "destroyed",
+    "of them in a snapshot": "destroyed in a snapshot",
+    "whole restores": "restored whole",
+    "restores that paused": "restored paused",
+    "excused losses": "excused",
     "replicas compared": "replica compared",
 }
 """The words of the last line, each with the event that it counts."""
@@ -46,18 +51,19 @@ def main(arguments: list[str] | None = None) -> int:
     """Run the seeds that the command line names; return 1 if a seed failed."""
     parsed = _parser().parse_args(arguments)
     if parsed.seed is not None:
-        return _one(_options(parsed), is_verbose=parsed.verbose, is_shrunk=parsed.shrink)
-    outcomes = run_many(range(parsed.first, parsed.first + parsed.seeds), parsed.jobs)
+        return _one(_options(parsed, parsed.seed), is_verbose=parsed.verbose, is_shrunk=parsed.shrink)
+    seeds = range(parsed.first, parsed.first + parsed.seeds)
+    outcomes = run_many([_options(parsed, seed) for seed in seeds], parsed.jobs)
     failed = [outcome for outcome in _shown(outcomes, parsed.seeds) if outcome.failure is not None]
     for outcome in failed[:3]:
         _say(describe(shrink(outcome, play) if parsed.shrink else outcome))
     return 1 if failed else 0
 
 
-def run_many(seeds: Iterable[int], jobs: int) -> Iterator[RunOutcome]:
+def run_many(runs: Iterable[RunOptions], jobs: int) -> Iterator[RunOutcome]:
     """Yield the outcome of each seed when the seed has finished."""
     with ProcessPoolExecutor(jobs) as pool:
-        for done in as_completed([pool.submit(play, draw(seed)) for seed in seeds]):
+        for done in as_completed([pool.submit(play, options) for options in runs]):
             yield done.result()
 
 
@@ -112,8 +118,8 @@ def _shown(outcomes: Iterable[RunOutcome], count: int) -> list[RunOutcome]:
     return found
 
 
-def _options(parsed: argparse.Namespace) -> RunOptions:
-    options = draw(parsed.seed)
+def _options(parsed: argparse.Namespace, seed: int) -> RunOptions:
+    options = draw(seed)
     faults = set(options.faults) | set(_split(parsed.with_)) - set(_split(parsed.without))
     faults -= set(_split(parsed.without))
     return replace(

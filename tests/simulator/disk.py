@@ -36,6 +36,8 @@ class Disk:
         """``step`` is called at each step, and raises `Crash` where the machine stops."""
         self.data = data
         self.step = step
+        self.is_lost = False
+        """Whether the disk is destroyed. What a restore writes in its place meets no faults."""
         self._random = random
         self._is_torn = is_torn
         self._kept: dict[str, bytes] | None = None
@@ -71,6 +73,12 @@ class Disk:
             self.put(self._kept)
         self._kept = None
         self._unsynced.clear()
+
+    def lose(self) -> None:
+        """Close the databases, and forget the files that a crash has kept."""
+        self.close()
+        self._kept = None
+        self.is_lost = True
 
     def put(self, files: dict[str, bytes]) -> None:
         """Replace all files with ``files``."""
@@ -130,7 +138,8 @@ def installed(disks: Callable[[], list[Disk]]) -> Iterator[None]:
     def disk_of(path: Path) -> Disk | None:
         if path not in known and (found := [disk for disk in disks() if path.is_relative_to(disk.data)]):
             known[path] = found[0]
-        return known.get(path)
+        disk = known.get(path)
+        return None if disk is None or disk.is_lost else disk
 
     def opening(self: SqliteDatabase, path: Path, *arguments: Any, **options: Any) -> None:
         disk = disk_of(path)

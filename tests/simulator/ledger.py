@@ -9,6 +9,7 @@ from typing import Protocol
 from ledger.governance.roster import quorum_of
 from ledger.origin import Origin
 from ledger.verify.report import Report
+from node.witness.witness import cosignatures_first
 from tests.simulator.host import Host
 from tests.simulator.staff import AgencyStaff
 from tests.support.memory_ledger import World
@@ -61,6 +62,8 @@ class Participants:
     """Machines whose disk was put back to an older state."""
     forced: set[str] = field(default_factory=set)
     """Restored machines that went on; until the repair they lack entries that they acknowledged."""
+    destroyed: set[str] = field(default_factory=set)
+    """Agencies that have lost their server, and so have a new witness key that lets others cosign first."""
     liars: set[str] = field(default_factory=set)
     left: set[str] = field(default_factory=set)
     """Agencies that a later roster version names no more."""
@@ -113,4 +116,9 @@ class Participants:
         """Return whether the machines are a quorum of every roster version."""
         able = {host.config.agency for host in hosts}
         rosters = (set(roster.agencies) for roster, _ in self.world.versions)
-        return all(len(able & names) >= quorum_of(len(names)) for names in rosters)
+        return all(self._witnesses(able & names, len(names)) >= quorum_of(len(names)) for names in rosters)
+
+    def _witnesses(self, able: set[str], agencies: int) -> int:
+        """Count those who cosign. A new key needs enough others before it, and the log's owner is none."""
+        old_keys = able - self.destroyed
+        return len(able if len(old_keys) - 1 >= cosignatures_first(agencies) else old_keys)

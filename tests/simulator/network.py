@@ -13,8 +13,9 @@ from dataclasses import replace
 from random import Random
 from typing import Protocol
 
-from node.partners.messages import FETCH_PATH, PUSH_PATH
+from node.partners.messages import FETCH_PATH, LIST_PATH, PUSH_PATH
 from pledger.protocol.messages import ANSWER_BYTES_MAX, Request, Response, Unreachable
+from pledger.protocol.signed_request import REQUESTS_PATH
 from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 
@@ -47,6 +48,8 @@ class SimulatedNetwork:
         """(sender, receiver): nothing passes in this direction."""
         self.severed: set[tuple[str, str]] = set()
         """Like `blocked`, but healing does not restore these connections."""
+        self.cut: set[tuple[str, str]] = set()
+        """Like `severed`, for a story that restores these connections itself."""
         self.lies: dict[str, Callable[[Request, Response], Response]] = {}
         """Machines whose answers are changed on the way out."""
         self.loss = 0.0
@@ -92,7 +95,7 @@ class SimulatedNetwork:
     async def _pass(self, sender: str, receiver: str, request: Request) -> None:
         """Wait for the delay of a message; raise `Unreachable` if the message is lost."""
         await asyncio.sleep(self._random.expovariate(1 / self.delay_s))
-        is_blocked = (sender, receiver) in self.blocked | self.severed
+        is_blocked = (sender, receiver) in self.blocked | self.severed | self.cut
         if is_blocked or self._random.random() < self.loss:
             self._trace.note("lost", sender, receiver, request.path)
             is_silent = is_blocked or self._random.random() < 0.3
@@ -127,7 +130,7 @@ def _summary(request: Request, response: Response) -> str:
     """Return as much of an answer's body as is the same in each run of a seed."""
     if response.status >= 400:  # a refusal may name a path of this run
         return "-"
-    # HPKE draws its own randomness for each segment, and a status may name a path too.
-    if request.path in (PUSH_PATH, FETCH_PATH, "/v1/status"):
+    # HPKE draws its own randomness for each segment and sealed answer, and a status may name a path too.
+    if request.path in (PUSH_PATH, LIST_PATH, FETCH_PATH, REQUESTS_PATH, "/v1/status"):
         return str(len(response.body))
     return f"{len(response.body)}/{zlib.crc32(response.body):08x}"

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from ledger.errors import LedgerError
 from node.service.file_inventory import ERASURES_FILE
 from node.service.node import Node
+from node.store.database import Row
 from pledger.protocol.environment import HOUR_MS
 from tests.simulator.host import Host
 from tests.simulator.invariants import is_ahead
@@ -30,6 +31,8 @@ from tests.support.partner_copies import (
 HEARTBEAT_MS = 300_000
 """The promise: a replica lacks no change that is older than five minutes."""
 KEYS_FILES = ("keys.db", "keys.db-wal")
+STOP_S = 10.0
+"""Virtual seconds in which a node that is behind hears its partners, and could send them batches."""
 
 
 class ReplicaWatch:
@@ -50,16 +53,35 @@ class ReplicaWatch:
             name: data for name, data in host.disk.copy().items() if name in KEYS_FILES
         }
 
-    def put_back_keys(self) -> None:
-        """Restart a machine with its early key database. A node that has had a repair would not start."""
+    async def put_back_keys(self) -> None:
+        """Restart a machine with its early key database, once the replicas are equal to the databases.
+
+        If that lacks a key, the node must stop, and leave the replicas as they are. A node that has had a
+        repair would not start.
+        """
         for name, old in self._old_keys.items():
             host = self._ledger.hosts[name]
-            if host.is_up and host.config.agency not in self._ledger.eras:
-                host.crash("to put back the key database")
-                files = {name: data for name, data in host.disk.copy().items() if name not in KEYS_FILES}
-                host.disk.freeze(files | old)
-                self._trace.note("old keys", name)
-                host.start()
+            holders = [holder for owner, holder in self._pairs() if owner is host]
+            if host.node is None or name in self._ledger.eras or not holders:
+                continue
+            origin = host.node.own.origin
+            before = _rows_of(host.node)
+            host.crash("to put back the key database")
+            files = {name: data for name, data in host.disk.copy().items() if name not in KEYS_FILES}
+            host.disk.freeze(files | old)
+            self._trace.note("old keys", name)
+            host.start()
+            await asyncio.sleep(STOP_S)
+            assert host.node is not None, "nothing stops a machine any more"
+            if before["keys.data_keys"] <= _rows_of(host.node)["keys.data_keys"]:
+                continue
+            if not host.node.own.gate.stopped:
+                raise Broken(f"{name} goes on with a key database that lacks keys")
+            for holder in holders:
+                replica = unpack_replica(holder.config.data, origin, key(f"{name} root"))
+                if found := differences(before, replica.rows):
+                    raise Broken(f"{name} has spoiled its replica at {holder.name}: {'; '.join(found[:4])}")
+                self._trace.note("replica kept", name, holder.name)
 
     def skip_to_heartbeat(self) -> None:
         """Put all clocks forward by the time after which every change must be on its way.
@@ -105,9 +127,7 @@ class ReplicaWatch:
             replica = unpack_replica(holder.config.data, origin, root)
         except (NoReplica, LedgerError) as error:
             return [str(error)]
-        found = differences(
-            stored_rows(node.stores.database, node.stores.keys_database, origin), replica.rows
-        )
+        found = differences(_rows_of(node), replica.rows)
         journal = node.config.directory / ERASURES_FILE
         if replica.journal != (journal.read_bytes() if journal.exists() else b""):
             found.append("it has another erasure journal")
@@ -128,3 +148,7 @@ class ReplicaWatch:
             for partner in partners_in_circle(name, list(roster.agencies)):
                 if ledger.is_followed(owner) and ledger.is_followed(ledger.hosts[partner]):
                     yield owner, ledger.hosts[partner]
+
+
+def _rows_of(node: Node) -> dict[str, set[Row]]:
+    return stored_rows(node.stores.database, node.stores.keys_database, node.own.origin)

@@ -6,18 +6,22 @@ The invariants later look for every acknowledged entry, and must find no refused
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from email.utils import formatdate
+from pathlib import Path
 
 from ledger.crypto import sealing_public_key
 from ledger.errors import LedgerError, VerificationError
+from ledger.governance.public_records import card_in
 from ledger.origin import Origin, Place, parse_origin
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import NoteVerifier, parse_note, verifier_of
 from ledger.tlog.proof import parse_proof
+from node.directory.opening_file import ERA_FILE, read_repair
+from node.service.node import Node
 from pledger.protocol.environment import drive
-from pledger.protocol.messages import ProblemAnswer, Request, Response
+from pledger.protocol.messages import UNSAVED, ProblemAnswer, Request, Response
 from pledger.protocol.procedures import check_receipt, submit
 from pledger.protocol.submission import Submission, format_submission
 from tests.simulator.network import SCHEME, SimulatedNetwork
@@ -64,6 +68,8 @@ class AgencyStaff:
     is_done: bool = False
     is_trusting: bool = True
     """False where the node may refuse valid entries (after a fork), or its answers are lies."""
+    on_confirmed: Callable[[Submission], None] = lambda submission: None
+    """Is called for each receipt that comes without the header `UNSAVED`."""
 
     def __post_init__(self) -> None:
         self._chance = self.options.chance(self.machine, "staff")
@@ -85,13 +91,18 @@ class AgencyStaff:
             await task
         self.is_done = True
 
-    async def post_again(self, entry_ids: Iterable[bytes]) -> None:
-        """Post missing entries again until all are answered, grants first.
+    async def post_lost(self, node: Node) -> None:
+        """Post the acknowledged entries that a node lacks again, until all are answered, grants first.
 
         An entry that only a lost disk held is refused if staff have recorded the same fact anew; its receipt
         is then void. Any other refusal fails the run.
         """
-        lacking = [self.sent[entry_id] for entry_id in entry_ids]
+        lacking = [
+            submission
+            for entry_id, submission in self.sent.items()
+            if entry_id in self.receipts
+            and (node.own.sequencer.find(entry_id) is None or node.contents.is_missing_bodies(entry_id))
+        ]
         for submission in sorted(lacking, key=lambda one: one.private is not None):
             if refusal := await self._deliver(submission):
                 if refusal.problem.code != "record.identity":
@@ -110,6 +121,11 @@ class AgencyStaff:
         """Learn the log key of a later era."""
         public = key(f"{origin.agency} {key_name}").public_key
         self.verifiers[origin] = verifier_of(str(origin), public)
+
+    def know_card(self, origin: Origin, directory: Path) -> None:
+        """Learn the log key of the era whose opening a real command has put into the agency's folder."""
+        card = card_in(read_repair(directory / ERA_FILE).opening.bodies)
+        self.verifiers[origin] = verifier_of(str(origin), card.log_key)
 
     def take_over(self, other: AgencyStaff) -> None:
         """Take over the entries and receipts of the staff at the agency's other machine."""
@@ -143,12 +159,20 @@ class AgencyStaff:
         self.sent[entry_id] = submission
         sealing_key = sealing_public_key(seed(f"{self.agency.name} sealing"))
         data = format_submission(submission, sealing_key)
+        responses = list[Response]()
+
+        async def carry(url: str, request: Request) -> Response:
+            responses.append(await self.carry(url, request))
+            return responses[-1]
+
         wait_s = 0.2
         while True:
             was_trusting = self.is_trusting
             try:
-                receipt = await drive(self._carry, f"{SCHEME}{self.agency.name}", submit(data))
+                receipt = await drive(carry, f"{SCHEME}{self.agency.name}", submit(data))
                 self._keep(receipt, entry_id)
+                if UNSAVED not in responses[-1].headers:
+                    self.on_confirmed(submission)
                 return None
             except ProblemAnswer as answer:
                 # The node may have been restored, or mended, while the request was on its way.
@@ -188,7 +212,8 @@ class AgencyStaff:
             )
         )
 
-    async def _carry(self, url: str, request: Request) -> Response:
+    async def carry(self, url: str, request: Request) -> Response:
+        """Send a request from the school's computers."""
         date = formatdate(self.now_ms() / 1000, usegmt=True)
         return await self.network.carry(self._wire, url, replace(request, headers={"Date": date}))
 
