@@ -15,7 +15,7 @@ from ledger.errors import LedgerError
 from node.directory.config import load_config
 from node.partners.segments import SegmentFolder
 from node.store.connect import open_database
-from tests.drill import damage, forger, root_thief
+from tests.drill import damage, destruction, forger, root_thief
 from tests.drill.families import Families
 from tests.drill.operators import Interrupted, Operators
 from tests.drill.oracle import check_not_in_log
@@ -35,7 +35,6 @@ class Drill:
         self.region = region
         self.visitors = Visitors(families)
         self.operators = Operators(region, self.let_strangers_try)
-        self.district = region.district
         self.unmended = list[str]()
         """The accidents since all was last well."""
         self.commands = dict[tuple[str, ...], int]()
@@ -49,6 +48,10 @@ class Drill:
         """The server of each of the district's databases, by its address."""
         self._go_back: Callable[[], None] | None = None
 
+    @property
+    def district(self) -> Server:
+        return self.region.district
+
     def let_strangers_try(self) -> None:
         """Let the thieves upload their records, and the visitors look for leaks."""
         forger.upload(self.region)
@@ -60,9 +63,13 @@ class Drill:
         """Follow the advice to its end, or only for so many commands."""
         with suppress(Interrupted):
             self.operators.mend(commands_max)
+            self.region.check_confirmed()
+            assert self.region.confirmed.restore is None, "the list of what was confirmed is not checked"
             self.commands[tuple(self.unmended)] = len(self.operators.typed)
             self.operators.typed.clear()
             self.unmended.clear()
+            if self.region.confirmed.is_promised():
+                self.region.note_newest_loss()
             self.district.remove_fuses()
             if self.survivors is not None:
                 self.survivors.check()
@@ -123,6 +130,8 @@ class Drill:
 
     def replication_just_off(self) -> None:
         """The replicas stay, and get out of date. The screen shows their time to the minute."""
+        self.region.has_replicas = False
+        self.region.confirmed.clear()
         for server in self.region.servers:
             server.configure(replication=False)
             server.systemctl("restart")
@@ -177,6 +186,18 @@ class Drill:
         _lose_server(self.district)
         self.region.at_node |= self.region.backed_up  # the last remedy has brought these back
         self.region.backed_up.clear()
+
+    def destroyed(self, circumstance: str, seed: int) -> None:
+        """The server dies while people work, and nobody waits for the partners. The backups may go too."""
+        self._need_rest()
+        random = Random(seed)
+        destruction.kill_at_work(self.region, self._families, circumstance, random)
+        if random.random() < 0.5:
+            _lose_disk(self.district)
+        else:
+            _lose_server(self.district)
+            self.region.at_node |= self.region.backed_up
+            self.region.backed_up.clear()
 
     def lost_server_and_replicas(self) -> None:
         """Only new keys are left. No seed draws this, because the families' oracle expects their links."""

@@ -11,9 +11,9 @@ import click
 from cli.main import pledger
 
 EMPTY_FILE = re.compile(r"(\S+) is empty\. If an interrupted command has left it, delete it")
-_START = re.compile(r"\b(?:pledger|systemctl|certbot|rm -r|install -D) ")
+_START = re.compile(r"\b(?:pledger|systemctl|certbot|rm|install -D) ")
 _SHELL = re.compile(
-    r"systemctl \w+(?: --now)? \S+@\w+|certbot renew|(?:rm -r|install -D(?: -\w \d+)+)(?: /\S+\w)+"
+    r"systemctl \w+(?: --now)? \S+@\w+|certbot renew|(?:rm(?: -r)?|install -D(?: -\w \d+)+)(?: /\S+\w)+"
 )
 _ARGUMENT = re.compile(r".*[/.].*|[A-Z_]+|[0-9a-f]{16,}")
 _CONDITION = re.compile(
@@ -25,27 +25,28 @@ _IN_WORDS = re.compile(
     r"|again with the newest good backup|put this line at the top|archive = true|renewing its certificate"
     r"|confirm the list of slips|write its address into|[Pp]ut (?:that|their) passphrase into"
     r"|Give your public key to the registrar|again without the root key|add --cut-off|address with --url"
+    r"|Copy the settings that you need|restore with --new-keys"
 )
 _LOOKS = re.compile(
     r"pledger (?:node doctor|office|outbox list|staff list|show|log|status)\b|.*--help|pledger roster draft$"
 )
 """Commands that change nothing, or are only named. The operator runs the doctor again anyway."""
-_STEP = re.compile(r"\n  \d\. ")
-"""Begins a numbered step, which continues the sentence above, under the same condition."""
-_WAYS = "use the first way that works"
-_WAY = re.compile(r"\n {4}\d\. ")
-"""Begins one of the numbered ways to restore a node. They follow `_WAYS`, and are kept in its line."""
-_NOT_DRILLED = re.compile(r"(?m)^.*(?:TweetNaCl.*|not compared: .*|The root key is not in.*(?:\n  \d\. .*)*)")
+_STEP = re.compile(r"\n  \d\. |\. (?=Then start another era)")
+"""Begins a step that continues the sentence above, under the same condition."""
+_TYPE = re.compile(r"(?<=, type:)\n +")
+"""Puts a command on a line of its own, below its condition."""
+_NOT_DRILLED = re.compile(
+    r"(?m)^.*(?:TweetNaCl.*|not compared: .*|The root key is not in.*(?:\n  \d\. .*)*|may pause nothing:\n.*)"
+)
 """Lines that name commands for other cases. The drill needs no npm, and no root key lies on a server."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Instruction:
-    """Commands that are joined by "&&", a step in ``words``, or a list of ``ways`` to try."""
+    """Commands that are joined by "&&", or a step in ``words``."""
 
     commands: tuple[str, ...] = ()
     words: str = ""
-    ways: tuple[Advice, ...] = ()
     lead_in: str
     """The sentence up to the instruction, which says who is meant."""
 
@@ -67,19 +68,16 @@ class Advice:
         return self.problem.partition(":")[0], self.text
 
     def instructions(self) -> Iterator[Instruction]:
-        text, *ways = self.text.split("\t")
-        for sentence in re.split(r"\. (?=[A-Z])", text):
+        for sentence in re.split(r"\. (?=[A-Z])", self.text):
             in_words = (
                 Instruction(words=found[0].lower(), lead_in=sentence[: found.start()])
                 for found in _IN_WORDS.finditer(sentence)
             )
             yield from sorted([*in_words, *_commands_in(sentence)], key=lambda found: len(found.lead_in))
-            if sentence.endswith(_WAYS):
-                yield Instruction(ways=tuple(Advice(way, self.problem) for way in ways), lead_in=sentence)
 
 
 def read_screen(text: str) -> list[Advice]:
-    text = _STEP.sub("; ", _WAY.sub("\t", _NOT_DRILLED.sub("", text)))
+    text = _STEP.sub("; ", _TYPE.sub(" ", _NOT_DRILLED.sub("", text)))
     found = re.findall(r"(?m)^(?:- (.*)\n)? *(.+)", text)
     return [Advice(line, problem) for problem, line in found]
 

@@ -7,19 +7,24 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from importlib import import_module
+from itertools import islice
 
 from tests.adversary.command import say
 from tests.drill.sequences import Outcome, draw_sequence, play
 from tests.support import ports
 from tests.support.home_folder import empty_home
 
+SEEDS_FOR_EACH = 1000
+"""How many seeds are tried for each sequence that has to contain a step."""
+
 
 def main(words: Sequence[str]) -> int:
     """Play the sequences; return 1 if any has failed."""
     options = _parser().parse_args(words)
     import_module("tests.drill.preloaded")
-    seeds = range(options.first, options.first + options.sequences)
-    drawn = [(f"seed {seed}", draw_sequence(seed)) for seed in seeds]
+    tried = range(options.first, options.first + options.sequences * SEEDS_FOR_EACH)
+    seeds = (seed for seed in tried if options.containing in draw_sequence(seed))
+    drawn = [(f"seed {seed}", draw_sequence(seed)) for seed in islice(seeds, options.sequences)]
     sequences = [("by hand", sequence) for sequence in options.named] or drawn
     outcomes = []
     with empty_home(), ProcessPoolExecutor(options.jobs) as pool:
@@ -56,6 +61,7 @@ def _summary(outcomes: Sequence[Outcome]) -> Iterator[str]:
             name = accidents[0] if len(accidents) == 1 else f"{len(accidents)} accidents at once"
             most[name] = max(most[name], count)
     yield from (f"{count:5} {name}" for name, count in most.most_common())
+    yield f"Confirmations that were found after a restore: {sum(len(outcome.found) for outcome in outcomes)}"
     failed = sum(bool(outcome.failure) for outcome in outcomes)
     kills = sum(outcome.kills for outcome in outcomes)
     yield f"{failed} of {len(outcomes)} sequences fail; {kills} processes were killed in a remedy"
@@ -66,6 +72,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("named", nargs="*", help='play these instead, such as "3 marks dead_disk reboot"')
     parser.add_argument("--sequences", type=int, default=20, help="how many sequences to draw")
     parser.add_argument("--first", type=int, default=0, help="the seed of the first sequence")
+    parser.add_argument("--with", dest="containing", default="", help="skip the seeds without this step")
     parser.add_argument("--jobs", type=int, default=1, help="how many sequences are played at once")
     parser.add_argument(
         "--processes", action="store_true", help="start a fresh Python for each node and operator's command"

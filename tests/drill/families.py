@@ -11,22 +11,26 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import timedelta
-from functools import cached_property
+from functools import cached_property, partial
+from http import HTTPStatus
 from random import Random
 from typing import Any, Literal
 
 from cli.terminal.options import now
 from ledger.crypto import SigningKey
 from ledger.days import day_number
-from ledger.errors import LedgerError
+from ledger.errors import LedgerError, MissingData
 from ledger.records.record import Record
-from ledger.records.requests import slip_id
-from ledger.records.slip import draw_digits, family_key, link_key, slip_key
+from ledger.records.requests import PAPER, slip_id
+from ledger.records.slip import draw_digits, family_key, link_key, share_of, slip_key
+from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable
+from pledger.protocol.signed_request import Asker, Query, ask_query, ask_scopes, ask_staff
 from pledger.workspace.families.forms import enter, family_of, resume_for
 from pledger.workspace.families.slips import make_certificate
+from tests.drill.confirmed import Answers, watched_answers
 from tests.drill.region import PUPILS, Region
-from tests.support.clerks import RESULTS
-from tests.support.family_slips import HeldSlip, slips_of
+from tests.support.clerks import RESULTS, awards
+from tests.support.family_slips import HeldSlip, ask_node, slips_of
 from tests.support.links import OF_FAMILY, terms
 from tests.support.pupil_changes import at_work
 
@@ -64,6 +68,7 @@ class Family:
     may_be_barred: bool = False
     """A clerk's computer keeps a request that the node has not refused, and resends it after a loss."""
     is_barred: bool = False
+    has_prize: bool = False
 
     @cached_property
     def _signer(self) -> SigningKey:
@@ -74,10 +79,6 @@ class Family:
 
     def ask_slip_state(self) -> dict[str, Any]:
         return self.slip.ask("slip_state", signer=slip_key(self.slip.seed))
-
-    def add(self, item: Shared) -> None:
-        item.must_work = not self.may_be_restricted
-        self.shared.append(item)
 
     def listed_in(self, paused: Mapping[str, Any]) -> list[Shared]:
         names = {name for _, name in paused.get("items", ())}
@@ -133,6 +134,18 @@ class Families:
             if not family.is_barred:
                 self._try(act, family)
 
+    def draw_decisions(self, random: Random) -> list[Callable[[], None]]:
+        """Return a decision of each kind, in any order, each for a family that may take it."""
+        self._random = random
+        first, *others = self.all
+        pairs = [(act, first) for act in (self.make_link, self.share, self.withdraw_any, self.withdraw_any)]
+        pairs += [(act, random.choice(self.all)) for act in (self.issue_certificate, self.erase)]
+        pairs += [(act, random.choice(others)) for act in (self.restrict, self.restrict_on_paper, self.bar)]
+        return [partial(self._try_unless_barred, *pair) for pair in random.sample(pairs, len(pairs))]
+
+    def _try_unless_barred(self, act: Callable[[Family], None], family: Family) -> None:
+        self._try(self.issue_certificate if family.is_barred else act, family)
+
     def expect_loss(self) -> None:
         for family in self.all:
             for item in family.shared:
@@ -142,8 +155,16 @@ class Families:
         self.undone = {family for family in self.all if family.is_barred}
         self.undone |= {item for family in self.all for item in family.shared if item.is_withdrawn}
 
+    def visit(self, family: Family, item: Shared) -> dict[str, Any]:
+        """Return what an outsider is shown. No workspace is opened, so nothing is sent again."""
+        if item.kind == "share":
+            signer = self.region.clerks[1].signer
+            return answer_to(lambda: ask_node(family.slip.url, signer, partial(_query, item.secret)))
+        return answer_to(lambda: family.slip.ask("shown", signer=link_key(bytes.fromhex(item.secret))))
+
     def _try(self, act: Callable[[Family], None], family: Family) -> None:
         """Let somebody act. The node may be down, may wait for the school, or may have lost the item."""
+        self.region.check_confirmed()
         self.region.note(f"[{family.pupil}] {act.__name__}")
         try:
             act(family)
@@ -153,26 +174,29 @@ class Families:
     # The acts
 
     def make_link(self, family: Family) -> None:
-        _open_slip(family)
+        self._open_slip(family)
         secret = os.urandom(16)
         link = terms(secret, family.mark, slip=family.slip.seed)
         link["until"] = day_number(now().date() + SHARED_FOR)
-        if family.ask("link", **OF_FAMILY, **link) == {}:
-            family.add(Shared(kind="link", name=link["key"], secret=secret.hex()))
+        with watched_answers() as answers:
+            if family.ask("link", **OF_FAMILY, **link) == {}:
+                self._add(family, Shared(kind="link", name=link["key"], secret=secret.hex()), answers)
 
     def share(self, family: Family) -> None:
-        if _open_slip(family):
+        if self._open_slip(family):
             until = now().date() + SHARED_FOR
-            name, number = family.slip.allow(
-                "subject_result", to="district", purpose="admission", until=until
-            )
-            family.add(Shared(kind="share", name=name, secret=number))
+            with watched_answers() as answers:
+                name, number = family.slip.allow(
+                    "subject_result", to="district", purpose="admission", until=until
+                )
+            self._add(family, Shared(kind="share", name=name, secret=number), answers)
 
     def issue_certificate(self, family: Family) -> None:
-        with at_work(self.region.clerks[0]) as session:
+        with at_work(self.region.clerks[0]) as session, watched_answers() as answers:
             address = make_certificate(session, session.known_pupil(family.pupil), [family.mark.hash])
         secret = address.partition("#")[2]
-        family.add(Shared(kind="certificate", name=link_key(bytes.fromhex(secret)).public_key, secret=secret))
+        name = link_key(bytes.fromhex(secret)).public_key
+        self._add(family, Shared(kind="certificate", name=name, secret=secret), answers)
 
     def withdraw_any(self, family: Family) -> None:
         if items := self._withdrawable(family):
@@ -183,19 +207,47 @@ class Families:
             self._withdraw(family, item)
 
     def restrict(self, family: Family) -> None:
-        if _open_slip(family):
+        if self._open_slip(family):
             family.may_be_restricted = True
-            with self._withdrawing(*family.shared):
-                assert family.ask("restrict", scope="showing")["record"]
+            with self._withdrawing(*family.shared) as answers:
+                act = family.ask("restrict", scope="showing")["record"]
+            self._promise_act(f"the restriction of {family.pupil}", family, act, answers)
+
+    def restrict_on_paper(self, family: Family) -> None:
+        form = {"scan": os.urandom(32), "signed_on": now().date().isoformat(), "slip": ""}
+        family.may_be_restricted = True
+        with at_work(self.region.clerks[0]) as session, self._withdrawing(*family.shared) as answers:
+            pupil = session.known_pupil(family.pupil)
+            entered = enter(session, pupil, PAPER, action="restrict", arguments={"scope": "showing"}, **form)
+        self._promise_act(f"the paper form of {family.pupil}", family, entered.record, answers)
+
+    def erase(self, family: Family) -> None:
+        """The pupil wins a prize, and the family asks to erase it. The drill ends before the week does."""
+        if family.has_prize or not self._open_slip(family):
+            return
+        family.has_prize = True
+        clerk = self.region.clerks[0]
+        prize = clerk.file("prize.csv", awards(1).replace(PUPILS[0], family.pupil))
+        if self.region.clerk_types(clerk, "import", prize, "--yes").code == 0:
+            with watched_answers() as answers:
+                act = family.ask("erase", kinds=["contest_award"], period="")["record"]
+            self._promise_act(f"the erasure for {family.pupil}", family, act, answers)
+            if answers.is_request_confirmed:
+                is_pending = partial(_is_erasure_pending, family, act)
+                self.region.confirmed.add(f"the deadline of {family.pupil}", is_pending, may_pause=True)
 
     def bar(self, family: Family) -> None:
         """The school ends the slip on a court's order, and with it the slip's links and shares."""
         own = (item for item in family.shared if item.kind != "certificate")
         slip = slip_id(slip_key(family.slip.seed).public_key)
-        with self._withdrawing(*own), at_work(self.region.clerks[0]) as session:
+        for text in ("the opened slip of", "the deadline of", "the erasure for"):  # these end with the slip
+            self.region.confirmed.release(f"{text} {family.pupil}")
+        with self._withdrawing(*own) as answers, at_work(self.region.clerks[0]) as session:
             family.may_be_barred = True
             enter(session, session.known_pupil(family.pupil), "end_slip", slip=slip, reason="court")
         family.is_barred = True
+        if answers.is_request_confirmed:
+            self.region.confirmed.add(f"the ban of {family.pupil}", partial(_has_state, family, "ended"))
 
     def confirm(self, family: Family) -> None:
         """The family confirms its whole list, even what it had withdrawn. Without a slip, the clerk does."""
@@ -227,18 +279,59 @@ class Families:
         return [item for item in family.shared if not item.is_withdrawn and item is not self.kept_link]
 
     def _withdraw(self, family: Family, item: Shared) -> None:
-        if _open_slip(family):
-            with self._withdrawing(item):
+        if self._open_slip(family):
+            with self._withdrawing(item) as answers:
                 if item.kind == "share":
                     assert family.ask("withdraw", record=item.name)["record"]
                 else:
                     assert family.ask("end_link", key=item.name) == {}
+            if answers.is_request_confirmed:
+                self.region.confirmed.add(f"the end of the {item}", partial(self._has_ended, family, item))
+
+    def _open_slip(self, family: Family) -> bool:
+        """Open the slip if the page asks for that, as it may after a loss; return whether it is open."""
+        state = family.ask_slip_state()["state"]
+        if state == "ready":
+            with watched_answers() as answers:
+                family.slip.open(family.slip.digits)
+            if answers.is_request_confirmed:
+                is_open = partial(_has_state, family, "opened")
+                self.region.confirmed.add(f"the opened slip of {family.pupil}", is_open)
+        return state in ("ready", "opened")
+
+    def _add(self, family: Family, item: Shared, answers: Answers) -> None:
+        item.must_work = not family.may_be_restricted
+        family.shared.append(item)
+        if item.must_work and answers.is_request_confirmed:
+            self.region.confirmed.add(
+                f"the {item}", lambda: has_mark(self.visit(family, item)), may_pause=True
+            )
+
+    def _promise_act(self, text: str, family: Family, act: bytes, answers: Answers) -> None:
+        def is_in_force() -> bool:
+            request = partial(ask_staff, "family", {"pseudonym": family.mark.pseudonym})
+            overview = answer_to(lambda: self.region.ask_as(self.region.clerks[0].signer, request))
+            return any(found["record"] == act for found in overview.get("acts", ()))
+
+        if answers.is_request_confirmed:
+            self.region.confirmed.add(text, is_in_force)
+
+    def _has_ended(self, family: Family, item: Shared) -> bool:
+        """Return whether an item shows nothing, and is not merely paused."""
+        if item.kind != "share":
+            return bool(self.visit(family, item).get("ended"))
+        page = answer_to(lambda: family.ask("see"))
+        in_force = [record["record"] for record in page["records"]] if page.get("waits") else []
+        is_offered = item.name in in_force or item in family.listed_in(page.get("paused", {}))
+        return not is_offered and not has_mark(self.visit(family, item))
 
     @contextmanager
-    def _withdrawing(self, *items: Shared) -> Iterator[None]:
+    def _withdrawing(self, *items: Shared) -> Iterator[Answers]:
         for item in items:
             item.must_work = False
-        yield
+            self.region.confirmed.release(f"the {item}")
+        with watched_answers() as answers:
+            yield answers
         for item in items:
             item.is_withdrawn = True
             self.undone.discard(item)
@@ -260,9 +353,36 @@ def has_open_slip(family: Family) -> bool:
     return not family.is_barred and family.ask_slip_state()["state"] == "opened"
 
 
-def _open_slip(family: Family) -> bool:
-    """Open the slip if the page asks for that, as it may again after a loss; return whether it is open."""
-    state = family.ask_slip_state()["state"]
-    if state == "ready":
-        family.slip.open(family.slip.digits)
-    return state in ("ready", "opened")
+def _has_state(family: Family, state: str) -> bool:
+    return answer_to(family.ask_slip_state).get("state") == state
+
+
+def _is_erasure_pending(family: Family, act: bytes) -> bool:
+    records = answer_to(lambda: family.ask("see")).get("records", ())
+    is_counted = any(record["record"] == act and not record["is_suspended"] for record in records)
+    return is_counted and any(
+        record["kind"] == "contest_award" and record["destroyed_on"] for record in records
+    )
+
+
+def _query(number: str, asker: Asker) -> Procedure[dict[str, Any]]:
+    scopes = yield from ask_scopes(asker)
+    if not scopes:
+        return {"refusal": "the visitor has no rights"}
+    share = share_of(number, asker.ledger_id, asker.agency)
+    return (yield from ask_query(Query(agency=asker.agency, share=share, scopes=scopes), asker))
+
+
+def has_mark(answer: dict[str, Any]) -> bool:
+    return any(record["kind"] == "subject_result" for record in answer.get("records", ()))
+
+
+def answer_to(request: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+    try:
+        return request()
+    except (Unreachable, MissingData) as error:
+        return {"refusal": str(error)}
+    except ProblemAnswer as error:
+        if error.problem.status == HTTPStatus.TOO_MANY_REQUESTS:
+            raise  # a rate limit would blind the oracle
+        return {"refusal": str(error)}

@@ -6,6 +6,7 @@ import multiprocessing
 import os
 import signal
 import sys
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -20,10 +21,12 @@ from click.testing import CliRunner
 from cli import main
 from cli.terminal import output
 from node.admin.repair import restore
+from node.partners import change_log, sender
 from tests.support.memory_ledger import key
 
 NEW_PASSPHRASE = "the thief does not know this one"
 THIEFS_REGISTRAR = "the registrar of a thief"
+SNAPSHOT_PAUSE_S = 0.5
 
 
 @dataclass(frozen=True)
@@ -45,6 +48,8 @@ class Program:
     """This machine's stand-in for the usual address behind a web server, which machines cannot share."""
     fuse: Path
     """While this file exists, it says after how many more file operations a child is killed."""
+    renews_replica: bool = False
+    """Whether a node finds its generation too old, and takes some seconds for the new snapshot."""
 
     def run_here(self) -> Screen:
         with self._attended():
@@ -67,6 +72,8 @@ class Program:
         sys.stdout = sys.stderr = log.open("a", buffering=1)
         sys.argv = ["pledger", *self.words]
         sys.addaudithook(self._burn_fuse)
+        if self.renews_replica:
+            _slow_snapshot_from(int(time.time() * 1000))
         with self._attended():
             main.main()
 
@@ -101,6 +108,15 @@ class Program:
             answer = NEW_PASSPHRASE
         click.echo(f"{question}: {answer}", err=True)
         return answer
+
+
+def _slow_snapshot_from(start_ms: int) -> None:
+    """Make all earlier generations due for renewal, and let a snapshot take a batch for each table."""
+    patch.object(
+        change_log.ChangeLog, "_is_outdated", lambda _, generation, __: generation < start_ms
+    ).start()
+    patch.object(change_log, "SCAN_BYTES", 1).start()
+    patch.object(sender, "BACKLOG_PAUSE_S", SNAPSHOT_PAUSE_S).start()
 
 
 def trust_authority() -> None:

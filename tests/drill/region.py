@@ -6,12 +6,13 @@ import os
 import re
 import shutil
 import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import count
 from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
 import trustme
@@ -20,14 +21,20 @@ from ledger.crypto import SigningKey
 from ledger.records.record import Record
 from node.admin.server import install
 from node.directory.stored_passphrase import store_passphrase
+from pledger.client.http_client import HttpClient
+from pledger.protocol.messages import ProblemAnswer, Procedure
+from pledger.protocol.procedures import fetch_kept_receipt
+from pledger.protocol.signed_request import Asker, ask_read, ask_scopes
 from pledger.protocol.submission import Submission
 from pledger.workspace.store.folder import save_settings
-from pledger.workspace.sync.resend import ask_slips, confirm_slips
+from pledger.workspace.sync.resend import ask_losses, ask_slips, confirm_slips
+from tests.drill.confirmed import NOTHING_PAUSED, ConfirmedList, Restore, watched_answers
 from tests.drill.program import Screen, trust_authority
-from tests.drill.server import Server
+from tests.drill.server import KILLED, Server
 from tests.drill.web_server import HOST, WebServer
 from tests.support.agencies import DEADLINE_S, PASSPHRASE, Agency, _write_directory, wait_for
 from tests.support.clerks import NOTICE, RESULTS, ROSTER, Clerk, clerk_of, give_names, other_marks
+from tests.support.family_slips import ask_node
 from tests.support.memory_ledger import World
 from tests.support.operator_commands import write_secret
 from tests.support.ports import free_ports
@@ -39,6 +46,8 @@ PUPILS = ("7a-01", "7a-02", "7b-01")
 RIGHTS = "--role clerk --school school-1 --title Oakfield --kinds all --since 2024-01-01 --until 2099-01-01"
 INTERVAL_S = 0.5
 """How often the nodes publish and pull, and how often the drill looks at them."""
+OPENING_S = 15
+"""How long a restored node gets to open its era, before a clerk's computer connects."""
 
 
 @dataclass
@@ -99,8 +108,12 @@ class Region(ExitStack):
         self.unsuspected = set[str]()
         """The keys of thieves and accomplices that the true registrar has granted or renewed."""
         self.forgeries = list[Forgery]()
+        self.has_replicas = False
         self.has_left = False
         self.was_rolled_back = False
+        self.confirmed = ConfirmedList(self.note)
+        self._loss = b""
+        """The newest loss that the node had reported at the last check of `confirmed`."""
         self.numbers = count()
         self._began_s = time.monotonic()
 
@@ -111,6 +124,11 @@ class Region(ExitStack):
     @property
     def machines(self) -> list[Server]:
         return [server for server in (*self.servers, *self.copies) if server.is_enabled]
+
+    @property
+    def partners(self) -> list[Server]:
+        """The two agencies that follow the district in the roster, unless they are gone for good."""
+        return self.servers[1:3]
 
     @property
     def members(self) -> list[Server]:
@@ -134,6 +152,7 @@ class Region(ExitStack):
         before_backups: Callable[[], None] = lambda: None,
     ) -> None:
         """Start the nodes, and give the district two clerks, a class with marks, a backup and snapshots."""
+        self.has_replicas = has_replicas
         authority = self._new_authority() if has_tls else None
         for name, port in zip(NAMES, free_ports(agencies), strict=False):
             server = Server(
@@ -214,13 +233,18 @@ class Region(ExitStack):
 
     def hire(self) -> Clerk:
         clerk = self.new_computer("clerk")
-        if self.admit(clerk, self.district):
+        with watched_answers() as answers:
+            is_admitted = self.admit(clerk, self.district)
+        if is_admitted:
             self.clerks.append(clerk)
+            if answers.is_entry_confirmed:
+                self.confirmed.add(f"the grant of {clerk.name}", partial(self._has_rights, clerk.signer))
         elif not self.has_left:
             self.turned_away.append(clerk)
         return clerk
 
     def clerk_types(self, clerk: Clerk, *words: str | Path) -> Screen:
+        self.check_confirmed()
         done = clerk.type(*words, code=None)
         self.note(f"[{clerk.name}]$ pledger {' '.join(map(str, words))}")
         self.note(
@@ -231,13 +255,63 @@ class Region(ExitStack):
     def record(self, clerk: Clerk) -> bool:
         """Let somebody sign two new marks; return whether the node accepts them."""
         marks = clerk.file("marks.csv", other_marks(RESULTS, next(self.numbers)))
-        screen = self.clerk_types(clerk, "import", marks, "--yes")
+        earlier = {entry.entry_id for entry in clerk.entries()}
+        with watched_answers() as answers:
+            screen = self.clerk_types(clerk, "import", marks, "--yes")
         if clerk in self.clerks:
             self.accepted |= accepted_marks(clerk)
+        for entry in clerk.entries() if answers.is_entry_confirmed else ():
+            if entry.state == "accepted" and entry.entry_id not in earlier:
+                is_kept = partial(self._has_entry, entry.entry_id, entry.records)
+                self.confirmed.add(f"the entry {entry.entry_id.hex()[:8]}", is_kept)
         return screen.code == 0
+
+    def note_restore(self, screen: Screen) -> None:
+        """Remember what a restore of the district's node has printed, unless it has changed nothing."""
+        if screen.code in (0, KILLED) and self.confirmed.is_promised():
+            self.confirmed.restore = Restore(
+                is_whole=None if screen.code else NOTHING_PAUSED in screen.text,
+                is_partner_silent=not all(partner.is_running for partner in self.partners),
+            )
+
+    def check_confirmed(self) -> None:
+        """After a restore, look for all that was confirmed. Call this before a clerk's computer connects.
+
+        A node that waits for further advice takes nothing from the clerks either, so the check waits with it.
+        """
+        end_s = time.monotonic() + OPENING_S
+        while self.confirmed.restore and self.district.is_running and time.monotonic() < end_s:
+            if self.district.status().get("is_sequencing"):
+                before = self._loss
+                self.note_newest_loss()
+                self.confirmed.check(reports_new_loss=self._loss != before)
+            else:
+                self.pause()
+
+    def note_newest_loss(self) -> None:
+        """Ask the node for its newest loss, as a clerk's computer does. Each loss pauses the families."""
+        self._loss = self.ask_as(self.clerks[0].signer, ask_losses).loss
+
+    def ask_as(self, signer: SigningKey, request: Callable[[Asker], Procedure[Any]]) -> Any:
+        """Send a signed request to the district's node. No workspace is opened, so nothing is sent again."""
+        return ask_node(self.district.local_url, signer, request)
+
+    def _has_rights(self, signer: SigningKey) -> bool:
+        with suppress(ProblemAnswer):
+            return bool(self.ask_as(signer, ask_scopes))
+        return False
+
+    def _has_entry(self, entry_id: bytes, records: Sequence[Record]) -> bool:
+        with suppress(ProblemAnswer), HttpClient(self.district.local_url) as client:
+            _, lacks_records = client.run(fetch_kept_receipt(entry_id))
+            signer = self.clerks[0].signer
+            read = (self.ask_as(signer, partial(ask_read, record.hash)) for record in records)
+            return not lacks_records and list(read) == list(records)
+        return False
 
     def confirm_slips(self) -> None:
         """Let two clerks press the office's button that confirms the list of slips."""
+        self.check_confirmed()
         for clerk in self.clerks[:2]:
             if not self.district.status().get("condition", {}).get("schools_waiting"):
                 return  # the office no longer shows the button

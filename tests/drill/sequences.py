@@ -6,11 +6,13 @@ import tempfile
 import traceback
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from random import Random
 
 from tests.drill.accidents import Drill
 from tests.drill.damage import HARMS, PAGED_TABLES, STATES
+from tests.drill.destruction import CIRCUMSTANCES
 from tests.drill.families import Families
 from tests.drill.oracle import check_end
 from tests.drill.region import Region
@@ -55,6 +57,7 @@ ACCIDENTS = (
     "database_goes_back",
     "killed_in_decision",
 )
+"""The accidents of which two or three are drawn. A server with partners is also `destroyed`."""
 HARMLESS = (
     *HEALING,
     *KILLS,
@@ -76,6 +79,8 @@ ON_POSTGRES = {*HARMLESS, *LASTING, "database_goes_back", "dead_disk", "backup_c
 """The other accidents copy, delete or change the databases as files in the folder."""
 FROM_REPLICA = (*LASTING, "lost_server")
 """The accidents after which a replica has to bring back everything."""
+KEEP_CONFIRMED = {*HARMLESS, *RESTORES, "destroyed"} - {*HEALING, *OF_PARTNERS}
+"""The accidents that must lose nothing that was confirmed. Any other one begins a new list."""
 LONG_REMEDIES = (*RESTORES, *LASTING, *ROOT_THEFTS, "stolen_folder")
 GUARD_OPERATIONS = 2
 """The rollback guard is renamed, and then its folder is synced."""
@@ -111,7 +116,22 @@ def draw_sequence(seed: int) -> str:
             steps += _work_before(accident, random)
             steps.append(":".join(map(str, [accident, *_arguments(accident, random)])))
         accidents.append(accident)
-    return " ".join([str(agencies), *_with_sequels(agencies, steps, Random(f"thieves {seed}"))])
+    steps = list(_with_sequels(agencies, steps, Random(f"thieves {seed}")))
+    if has_replicas:
+        steps = _with_destruction(agencies, steps, Random(f"destruction {seed}"))
+    return " ".join([str(agencies), *steps])
+
+
+def _with_destruction(agencies: int, steps: Sequence[str], random: Random) -> list[str]:
+    """Destroy the server before or after the other accidents. A restored node has left PostgreSQL."""
+    possible = [name for name in CIRCUMSTANCES if name != "holder_silent" or agencies > 2]
+    destruction = [f"destroyed:{random.choice(possible)}:{random.randrange(1000)}"]
+    if random.random() < 0.2:
+        destruction.append(f"killed_command:{random.randrange(RESTORE_OPERATIONS)}")
+    keeps_partners = not {"partner_vanishes", "agency_leaves"} & set(steps)
+    if keeps_partners and (steps[0] == "postgres" or random.random() < 0.5):
+        return [*steps, "remedy", *destruction]
+    return [*destruction, "remedy", *steps]
 
 
 def _arguments(accident: str, random: Random) -> list[str | int]:
@@ -190,6 +210,8 @@ class Outcome:
     commands: Mapping[tuple[str, ...], int]
     kills: int
     unnoticed: set[str]
+    found: Sequence[str]
+    """What had been confirmed, and was found after a restore."""
 
 
 def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
@@ -198,7 +220,9 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
     with tempfile.TemporaryDirectory(prefix="drill-") as folder, Region(Path(folder)) as region:
         has_tls = "expired_certificate" in steps
         families = Families(region)
-        has_families = any(step.startswith(("families", "killed_in_decision")) for step in steps)
+        has_families = any(step.startswith(("families", "killed_in_decision", "destroyed")) for step in steps)
+        drill = Drill(region, families)
+        region.confirmed.is_promised = partial(_is_promised, drill)
         region.found(
             int(agencies),
             has_tls=has_tls,
@@ -206,7 +230,6 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
             has_fresh_processes=has_fresh_processes,
             before_backups=families.begin if has_families else lambda: None,
         )
-        drill = Drill(region, families)
         try:
             for step in (*steps, "remedy"):
                 _take_step(drill, step)
@@ -223,15 +246,24 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
         commands=drill.commands,
         kills=region.district.kills,
         unnoticed=drill.visitors.unnoticed,
+        found=region.confirmed.found,
     )
+
+
+def _is_promised(drill: Drill) -> bool:
+    region = drill.region
+    has_partners = region.has_replicas and bool(region.partners) and not region.has_left
+    return has_partners and set(drill.unmended) <= KEEP_CONFIRMED
 
 
 def _take_step(drill: Drill, step: str) -> None:
     name, *arguments = step.split(":")
     drill.region.note(f"== {step}")
     getattr(drill, name)(*(int(word) if word.isdigit() else word for word in arguments))
-    if name in (*ACCIDENTS, "lost_server_and_replicas"):
+    if name in (*ACCIDENTS, "destroyed", "lost_server_and_replicas"):
         drill.unmended.append(name)
+        if name not in KEEP_CONFIRMED:
+            drill.region.confirmed.clear()
     if name in ACCIDENTS and name not in HARMLESS:
         drill.healing = None
         if name not in FROM_REPLICA:

@@ -50,6 +50,8 @@ class Server:
     gives_root_key: bool = True
     """Whether the operator names the root key when a command asks for it."""
     is_enabled: bool = True
+    renews_replica: bool = False
+    """Whether a node that starts now begins a slow snapshot."""
     kills: int = 0
     _node: BaseProcess | None = None
     """The node's last process, for as long as systemd is to keep the node running."""
@@ -148,6 +150,11 @@ class Server:
         if self._node and not self.is_running and time.monotonic() > self._started_s + RESTART_S:
             self._start()
 
+    def kill(self) -> None:
+        """Kill the node from any thread. `power_off` has to follow."""
+        if (node := self._node) is not None:
+            node.kill()
+
     def power_off(self) -> None:
         self._end(signal.SIGKILL)
 
@@ -180,6 +187,7 @@ class Server:
             root_key=self.root_key if self.gives_root_key else None,
             listen=f"{HOST}:{self.port}",
             fuse=self.root / f"{role}.fuse",
+            renews_replica=self.renews_replica,
         )
 
     def _run_child(self, program: Program) -> Screen:
