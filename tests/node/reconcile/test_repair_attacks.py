@@ -27,7 +27,6 @@ from tests.support.forking_nodes import (
     OWNER,
     SECOND,
     begin,
-    branches_at,
     certified,
     cut_off,
     enrol,
@@ -39,6 +38,7 @@ from tests.support.forking_nodes import (
     pending_opening,
     plan,
     pupils,
+    reconnect,
     reread,
     restart,
     start_certified,
@@ -190,8 +190,7 @@ def force(net: Net, entry: Entry, moved: list[Entry]) -> None:
 def test_an_era_that_drops_an_entry_fails_in_every_peers_dossier(net: Net, tmp_path: Path) -> None:
     """The owner forces the era open, and the closed branch shows that the lists are false."""
     fork_by_restoring(net)
-    net.blocked.clear()
-    net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.peers), 120)
+    reconnect(net)
     planned_era = plan(net)
     net.secrets[OWNER] = ["log.2"]
     save_era_opening(net.agencies[OWNER].directory, dropping(planned_era))

@@ -40,6 +40,7 @@ from tests.support.forking_nodes import (
     pending_opening,
     plan,
     pupils,
+    reconnect,
     reread,
     start_certified,
     stop_and_back_up,
@@ -63,7 +64,7 @@ def test_a_restored_backup_that_goes_on_is_caught_and_mended(net: Net, tmp_path:
         assert pieces and all(len(piece) < 4096 for piece in pieces)
     owner = net.peers[OWNER]
     assert owner.submit(owner.agency.enrol("late", number=7)) == 503
-    net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.peers), 120)
+    reconnect(net)
 
     planned_era = plan(net)
     assert [leaf.header.entry_id for leaf in planned_era.plan.lists.moved] == made
@@ -394,8 +395,7 @@ def test_an_owner_bound_by_the_branch_that_its_log_left_asks_the_others_first(tm
 def test_an_era_whose_opening_drops_an_entry_is_not_kept(net: Net) -> None:
     """A thief of the root key closes a branch and moves an entry less."""
     _, made = fork_by_restoring(net)
-    net.blocked.clear()
-    net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.agencies), 240)
+    reconnect(net)
     kept = plan(net).plan.reconcile.kept
     node = net.peers[OWNER].node
     false = false_era(node, "drops", net.agencies[OWNER].world, HOUR)

@@ -6,56 +6,16 @@ from collections.abc import Callable
 
 import pytest
 
-from ledger import codec, crypto
 from ledger.records.requests import MS_PER_DAY
 from node.records.family.proposals import DAYS_KEPT
 from node.records.store.datakeys import KeyAbsence
-from node.records.store.sealed_table import SealedTable
 from pledger.protocol.proposals import PAGE_MAX, SealedProposal, ask_proposals, open_proposal
 from tests.support.going_back import DatabaseCopy
-from tests.support.proposals import go_back_to_proposals
+from tests.support.proposals import upgrade_with
 from tests.support.school import OfficeStaff, Parent, School, end_slip, key_record
 from tests.support.staff_requests import NOW_MS
 
 pytestmark = pytest.mark.slow
-
-TODAY = NOW_MS // MS_PER_DAY
-
-
-def upgrade_with(school: School, parent: Parent, count: int = 1) -> list[int]:
-    """Store proposals as 0.5.0 did, and upgrade the node; return their data keys."""
-    stores, clerk = school.node.stores, school.person().signer.public_key
-    pseudonym = key_record(school, parent).pseudonym
-    go_back_to_proposals(stores.database)
-    details, contents = (
-        SealedTable(stores.database, stores.data_keys, name) for name in ("proposal", "proposal_content")
-    )
-    typed = codec.encode([parent.slip, "contest_award", {"title": "Chess"}, b"a photo"])
-    sealed = crypto.seal(crypto.SealPurpose.PROPOSAL, crypto.sealing_key_of(clerk), typed)
-    with stores.database.transaction():
-        for number in range(count):
-            name = number.to_bytes(16)
-            stored = {
-                "id": name,
-                "pseudonym": pseudonym,
-                "slip": parent.slip,
-                "holder": "guardian",
-                "sender": parent.signer.public_key,
-                "desk": clerk,
-                "loss": b"",
-                "erasures": [],
-                "sent_ms": NOW_MS,
-                "changed": TODAY,
-                "note": b"",
-                "state": "waiting",
-                "reason": "",
-                "record": b"",
-            }
-            details.add((codec.encode(stored), b""), id=name, owner=b"", sent=TODAY, checked=TODAY)
-            contents.add((sealed, b""), id=name, school=stores.data_keys.school_tag(pseudonym, "proposals"))
-    data_keys = [*details.data_keys("1 = 1"), *contents.data_keys("1 = 1")]
-    school.restart()
-    return data_keys
 
 
 def proposals_for(school: School, name: str = "clerk") -> list[SealedProposal]:
