@@ -1,4 +1,4 @@
-"""A real workspace and a real node of different releases say "upgrade the older one", and lose nothing."""
+"""Real programs of different releases lose nothing: staff read "upgrade the older one", and nodes go on."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from cli.terminal.options import now
 from tests.releases.history import NEW, PREVIOUS, Program, source_of
 from tests.support.agencies import PASSPHRASE, Agency, Nodes, wait_for
 from tests.support.office_client import OfficeClient
+from tests.support.operator_commands import ask
+from tests.support.partnered import District, unreachable
 from tests.support.ports import free_ports
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
@@ -70,3 +72,27 @@ def check_office(office: OfficeClient, *, is_old: bool) -> None:
     else:
         wait_for(lambda: UPGRADE in office.get(""), "the alarm")
         assert office.text.count(UPGRADE) == 1
+
+
+@pytest.mark.parametrize(("cut_off", "states"), [((), ["open", "ended"]), (("sport",), ["paused", "ended"])])
+def test_a_partner_of_the_previous_release_confirms_but_cannot_rule_a_loss_out_alone(
+    cut_off: tuple[str, ...], states: list[str], tmp_path: Path, nodes: Nodes
+) -> None:
+    """It does not say whether it has run since the last segment."""
+    old = Program(Path(sys.executable), source_of(PREVIOUS, tmp_path))
+
+    class WithOldPartner(District):
+        def serve(self, *names: str) -> None:
+            if "centre" in names:
+                nodes.start(self.agencies["centre"], python=old.python)
+            super().serve(*(name for name in names if name != "centre"))
+
+    district = WithOldPartner(tmp_path, nodes)
+    living, ended = district.new_link(), district.new_link()
+    district.run_as_process()
+    with unreachable(*cut_off):
+        assert not district.end_link(ended)
+        district.kill()
+    assert ask(*district.restore)["is_paused"] == bool(cut_off)
+    district.serve("district")
+    assert [district.open_link(living), district.open_link(ended)] == states
