@@ -45,6 +45,7 @@ class Remedy:
         if f"{STOP}, then: {line}" in self.advice:
             assert nodes is not None
             stop(nodes, self.agency)
+        blanks.setdefault("ROOT_KEY", blanks.get("root_key"))
         for command in line.split(" && "):
             program, *words = (str(blanks.get(word, word)) for word in shlex.split(command))
             if program != "pledger":
@@ -53,7 +54,8 @@ class Remedy:
                 assert nodes is not None and words[2:] == ["--dir", str(self.agency.directory)]
                 nodes.serve(self.agency)
             else:
-                answers = f"{blanks['root_key']}\ny\n" if "root_key" in blanks else "y\n"
+                is_key_asked = "root_key" in blanks and "--root-key" not in words
+                answers = f"{blanks['root_key']}\ny\n" if is_key_asked else "y\n"
                 with attended(answers):
                     say(*words, answer=answers, code=None if "doctor" in words else 0)
 

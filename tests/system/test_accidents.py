@@ -31,9 +31,10 @@ def agencies() -> int:
 
 
 @pytest.fixture
-def drill(tmp_path: Path, agencies: int) -> Iterator[Drill]:
+def drill(tmp_path: Path, agencies: int, request: pytest.FixtureRequest) -> Iterator[Drill]:
+    """A `clone` forks only without replicas. With them, the original stops because it is behind."""
     with Region(tmp_path) as region:
-        region.found(agencies)
+        region.found(agencies, has_replicas="clone" not in request.fixturenames)
         yield Drill(region, Families(region))
 
 
@@ -84,7 +85,7 @@ def test_a_snapshot_that_was_put_back(drill: Drill, is_started: bool) -> None:
         drill.reboot()
     else:
         drill.operators.intend("repair", insists=True)
-    check_mended(drill, era=2, commands=1 if is_started else 2)
+    check_mended(drill, era=2, commands=4 if is_started else 5)
     assert "rejected: nothing" in "".join(drill.region.transcript)
 
 

@@ -225,6 +225,14 @@ def drill(memory: Path) -> Iterator[Drill]:
         )
         answered = status_files.AnsweredNote(url="https://school.example", machine="server")
         status_files.write_note(agency.directory / status_files.ANSWERED_FILE, answered)
+        extent = {"era": 1, "decisions": 0, "entries": 0}
+        for name, note in (
+            (f"data/{status_files.WHOLE_FILE}", status_files.WholeNote(opening="00", **extent)),
+            (f"data/{status_files.BEHIND_FILE}", status_files.BehindNote(database="another", **extent)),
+            (f"data/{status_files.PAUSED_FILE}", status_files.PausedNote(loss="00")),
+            (status_files.OLD_STORES_FILE, status_files.OldStoresNote(addresses=[])),
+        ):
+            status_files.write_note(agency.directory / name, note)
         shutil.copytree(base, base.with_name("stopped"))
         yield made
     finally:

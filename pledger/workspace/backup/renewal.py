@@ -40,7 +40,6 @@ from pledger.news import News
 from pledger.workspace.backup.file import PIECE_BYTES, SUFFIX
 from pledger.workspace.backup.save import LASTING, begin_backup, copy_names, owner_of
 from pledger.workspace.colleagues.exchange import read_colleagues, write_colleagues
-from pledger.workspace.pupils.privacy_notice import pack_notices
 from pledger.workspace.store import scans
 from pledger.workspace.store.backup_folder import RENEWAL, RenewalState, backup_folder, folder_in_environment
 from pledger.workspace.store.database import AMONG
@@ -48,6 +47,7 @@ from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.folder import format_settings, scratch_in
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.missing import BACKUP, note_names_saved
+from pledger.workspace.store.notices import pack_notices
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.sync.session import Session
 

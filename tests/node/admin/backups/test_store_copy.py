@@ -111,7 +111,7 @@ def test_a_node_that_runs_or_ran_elsewhere_is_not_copied(agency: Agency, postgre
     with bind("127.0.0.1", agency.port), pytest.raises(StoreError, match="may be running already"):
         copy_stores(agency.config(), *stores, lambda *_: None)
     agency.log_path.with_suffix(".signed").unlink()
-    with pytest.raises(StoreError, match="not the database that the node last used"):
+    with pytest.raises(StoreError, match="the node has not run on this database yet"):
         copy_stores(agency.config(), *stores, lambda *_: None)
 
 

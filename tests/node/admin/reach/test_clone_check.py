@@ -39,7 +39,7 @@ class Stopped:
         root_key = self.agency.directory / "keys" / "root.key"
         return [
             self.restore,
-            ("node", "restore", "--root-key", root_key, *here),
+            ("node", "restore", "--replica", 1, "--root-key", root_key, *here),
             ("repair", "--reason", "restored", *here),
             ("node", "restore", "--moved", *here),
         ]

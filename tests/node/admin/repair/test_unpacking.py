@@ -78,8 +78,8 @@ def test_settings_are_returned_and_not_written(tmp_path: Path) -> None:
 def test_unreadable_settings_are_reported(tmp_path: Path, settings: dict[str, bytes]) -> None:
     """Otherwise their ``stolen_keys`` would be dropped without a word."""
     directory = found_agencies(tmp_path)["district"].directory
-    assert not offer_settings(settings, directory).is_readable
-    assert offer_settings({"node.toml": (directory / "node.toml").read_bytes()}, directory).is_readable
+    assert offer_settings(settings, directory).config is None
+    assert offer_settings({"node.toml": (directory / "node.toml").read_bytes()}, directory).config
 
 
 def test_only_a_file_that_an_operator_may_delete_is_deleted(tmp_path: Path) -> None:
