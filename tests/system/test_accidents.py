@@ -86,7 +86,7 @@ def test_a_snapshot_that_was_put_back(drill: Drill, is_started: bool) -> None:
     else:
         drill.operators.intend("repair", insists=True)
     check_mended(drill, era=2, commands=4 if is_started else 5)
-    assert "rejected: nothing" in "".join(drill.region.transcript)
+    assert "moved: 0, rejected: 0" in "".join(drill.region.transcript)
 
 
 @pytest.mark.parametrize("agencies", [4])
@@ -168,7 +168,7 @@ def test_an_agency_that_leaves(drill: Drill) -> None:
     check_readable(drill.region)
     drill.backup()
     drill.dead_disk()
-    check_mended(drill, era=1, commands=4)
+    check_mended(drill, era=1, commands=3)
     printed = "".join(drill.region.transcript)
     assert "This is final" in printed and "has left permanently: ask" in printed
 
