@@ -16,6 +16,7 @@ from tests.drill.destruction import CIRCUMSTANCES
 from tests.drill.families import Families
 from tests.drill.oracle import check_end
 from tests.drill.region import Region
+from tests.support.home_folder import empty_backup_folder
 
 WORK = ("marks", "new_clerk", "backup", "reboot")
 RESTORES = ("dead_disk", "lost_databases", "lost_databases_and_boot", "backup_cut_short", "lost_server")
@@ -217,7 +218,11 @@ class Outcome:
 def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
     agencies, *steps = sequence.split()
     failure = ""
-    with tempfile.TemporaryDirectory(prefix="drill-") as folder, Region(Path(folder)) as region:
+    with (
+        tempfile.TemporaryDirectory(prefix="drill-") as folder,
+        empty_backup_folder(),
+        Region(Path(folder)) as region,
+    ):
         has_tls = "expired_certificate" in steps
         families = Families(region)
         has_families = any(step.startswith(("families", "killed_in_decision", "destroyed")) for step in steps)
