@@ -31,6 +31,7 @@ from ledger.records.requests import KEY_KIND
 from ledger.records.slip import slip_key
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import Request, Response
+from pledger.protocol.release import RELEASE_HEADER
 from pledger.protocol.signed_request import ask_staff
 from tests.support.agencies import DEADLINE_S, Nodes, mark, records_of, wait_for
 from tests.support.family_client import ask_family
@@ -135,7 +136,8 @@ class Drill:
         if port != self.proxy:
             connect = http.client.HTTPConnection
         with closing(connect("127.0.0.1", port, timeout=timeout_s, source_address=source)) as connection:
-            connection.request("POST", request.path, request.body, dict(request.headers))
+            headers = {**request.headers, RELEASE_HEADER: request.release}
+            connection.request("POST", request.path, request.body, headers)
             answer = connection.getresponse()
             if answer.status in (409, 429, 502, 503, 504):
                 raise ConnectionError(answer.status)

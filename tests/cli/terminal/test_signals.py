@@ -36,6 +36,8 @@ backup.verify = hold
 main.main()
 """
 """The program, with a check of a backup that waits for a line once the keys are unpacked."""
+ANY_TERMINAL = ("env", "--default-signal=HUP")
+"""The tests themselves may run under nohup."""
 
 
 @contextmanager
@@ -46,7 +48,7 @@ def held_check(tmp_path: Path, nodes: Nodes, *prefix: str) -> Iterator[subproces
     backup_and_keys = back_up(agency, tmp_path / "night")[:5]
     (tmp_path / "tmp").mkdir()
     with subprocess.Popen(
-        [*prefix, sys.executable, "-c", HELD_CHECK, *map(str, backup_and_keys), "--check"],
+        [*ANY_TERMINAL, *prefix, sys.executable, "-c", HELD_CHECK, *map(str, backup_and_keys), "--check"],
         env=os.environ | {"TMPDIR": str(tmp_path / "tmp"), "PLEDGER_PASSPHRASE": PASSPHRASE},
         cwd=REPOSITORY,
         stdin=subprocess.PIPE,
