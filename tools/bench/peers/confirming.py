@@ -118,9 +118,10 @@ def _with_partners(folder: Path, round_trip_s: float) -> Iterator[tuple[BusyScho
     put_off_scrubs(folder)
     owner, *partners = made.values()
     nodes = Nodes()
+    delay_s = 0.0  # a slow line could not confirm the enrolments in time
     with ExitStack() as stack:
         if round_trip_s:
-            ports = stack.enter_context(_slow_lines([partner.port for partner in partners], round_trip_s / 2))
+            ports = stack.enter_context(_slow_lines([partner.port for partner in partners], lambda: delay_s))
             urls = (f"http://127.0.0.1:{port}" for port in ports)
             owner.set_peers(**{partner.name: url for partner, url in zip(partners, urls, strict=True)})
         stack.callback(nodes.end)
@@ -131,19 +132,20 @@ def _with_partners(folder: Path, round_trip_s: float) -> Iterator[tuple[BusyScho
         )
         school = BusySchool(owner, pids[0])
         school.prepare()
+        delay_s = round_trip_s / 2
         yield school, replace(node_of(school), pids=pids)
 
 
 @contextmanager
-def _slow_lines(targets: Sequence[int], delay_s: float) -> Iterator[list[int]]:
-    """Yield a port for each target that passes all bytes on, in both directions, after ``delay_s``."""
+def _slow_lines(targets: Sequence[int], delay_s: Callable[[], float]) -> Iterator[list[int]]:
+    """Yield a port for each target that passes all bytes on, in both directions, after ``delay_s()``."""
     loop = asyncio.new_event_loop()
 
     async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with suppress(OSError):
             while data := await reader.read(1 << 20):
-                loop.call_later(delay_s, writer.write, data)
-        loop.call_later(delay_s, writer.close)
+                loop.call_later(delay_s(), writer.write, data)
+        loop.call_later(delay_s(), writer.close)
 
     async def connect(target: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
