@@ -366,6 +366,11 @@ def is_private(path: Path) -> bool:
     return not status.st_mode & 0o077 and status.st_uid in (os.geteuid(), 0, owner_of(path.parent))
 
 
+def is_own(path: Path) -> bool:
+    """Return whether this user owns a file or folder. A link is not followed."""
+    return sys.platform == "win32" or path.lstat().st_uid == os.geteuid()
+
+
 def is_on_one_disk(path: Path, other: Path) -> bool:
     """Return whether two files or folders are on the same file system."""
     return path.stat().st_dev == other.stat().st_dev

@@ -48,7 +48,7 @@ def abandoned_folders(data: Path | None) -> list[Path]:
     for place in filter(None, (data, Path(tempfile.gettempdir()))):
         for folder in sorted(place.glob(f"{PREFIX}*")):
             with suppress(OSError), (folder / _LOCK_FILE).open("rb") as lock, system.held(lock) as is_free:
-                if is_free and folder.lstat().st_uid == os.geteuid() and any(folder.glob("node/*")):
+                if is_free and system.is_own(folder) and any(folder.glob("node/*")):
                     found.append(folder)
     return found
 
