@@ -19,6 +19,7 @@ from cli.office.web.state import Office
 from ledger.records.portfolio import record_identity
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
+from ledger.records.state import Use
 from ledger.schema.record_types import is_withdrawal
 from pledger.errors import ListRefused
 from pledger.i18n import say
@@ -47,7 +48,9 @@ def show_suspect(office: Office, _: PageRequest) -> Answer:
         lists=suspect_lists(view),
         gaps=find_gaps(view, view.register.pupils.values(), kinds_of_topic(view.record_schema, "")),
         is_unasked=any(map(view.shown_in, THEFTS.read(view.store).unasked(view.index))),
-        has_leavings=any(record.kind == "transfer" and view.history.is_live(record) for record in records),
+        has_leavings=any(
+            record.kind == "transfer" and view.history.allows(record, Use.READ) for record in records
+        ),
         withdrawn=list(_still_withdrawn(view, records)),
         with_stolen_slip=in_order(filter(None, map(view.register.with_pupil, slips))),
     )

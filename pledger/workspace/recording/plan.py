@@ -19,6 +19,7 @@ from operator import attrgetter
 
 from ledger.entry import RECORDS_MAX
 from ledger.records.record import Record
+from ledger.records.state import Use
 from ledger.schema.record_types import RecordSchema
 from ledger.sentence import Sentence
 from pledger.drafts.rows import LOCAL_ID, UNIT_FIELD, Draft, LazyRecords, make_records
@@ -319,7 +320,7 @@ def _withdrawn_here(session: Session, drafts: Sequence[Draft]) -> list[tuple[Dra
         return []
     history = session.history()
     records = history.of_pupils({facts[fact].pseudonym for fact in withdrawn})
-    live = {tags.fact_of(held.record) for held in records if history.is_live(held.record)}
+    live = {tags.fact_of(held.record) for held in records if history.allows(held.record, Use.READ)}
     reason = Sentence("on this computer")
     return [(facts[fact], withdrawn_problem(facts[fact], reason)) for fact in sorted(withdrawn - live)]
 

@@ -16,6 +16,7 @@ from ledger.errors import Malformed, VerificationError
 from ledger.records.naming import is_signed_name, link_secret
 from ledger.records.record import Record
 from ledger.records.slip import link_key, name_hash, name_secret, open_name, seal_name
+from ledger.records.state import Use
 from pledger.news import News
 from pledger.protocol.lasting import ISSUED_MAX, IssuedLink, LinkTerms, ask_to_issue
 from pledger.protocol.messages import ProblemAnswer, Unreachable
@@ -137,7 +138,11 @@ def resend_links(session: Session) -> None:
     if not people:
         return
     history = session.history()
-    held = [indexed for indexed in history.of_pupils(people, None, kinds) if history.is_live(indexed.record)]
+    held = [
+        indexed
+        for indexed in history.of_pupils(people, None, kinds)
+        if history.allows(indexed.record, Use.READ)
+    ]
     try:
         links = ensure_links(session, held)
     except (Unreachable, ProblemAnswer, Malformed, VerificationError) as error:

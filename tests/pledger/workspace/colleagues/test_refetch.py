@@ -16,6 +16,7 @@ from ledger.entry import sign_public
 from ledger.governance.public_records import Grant, format_governance, scope_commitment
 from ledger.log.leaf import make_leaf
 from ledger.records.record import Record, parse_record
+from ledger.records.state import Use
 from node.records.access.refetch import Refetch
 from pledger.protocol.messages import ProblemAnswer
 from pledger.protocol.refetch import ask_copies, ask_latest, ask_origin
@@ -117,7 +118,7 @@ def shown_at(member: Clerk) -> dict[bytes, tuple[Record, bool]]:
     """Return each record that a member's pages can show, and whether it is live."""
     view = view_of(member)
     records = (held.record for held in view.history.of_pupils(view.register.all_pseudonyms()))
-    return {record.hash: (record, view.history.is_live(record)) for record in records}
+    return {record.hash: (record, view.history.allows(record, Use.READ)) for record in records}
 
 
 def marks_at(member: Clerk) -> list[str]:
