@@ -41,6 +41,8 @@ PATIENCE_S = 8.0
 STEPS_MAX = 60
 SNAPSHOT_PAUSE_S = 0.1
 RETRY_S = 4.0
+REFUSALS_MAX = 3
+"""How often the operator tries for the end of a replica, which a liar may show and never give."""
 
 
 class DestructionStory:
@@ -208,15 +210,17 @@ class DestructionStory:
         """Type the command until it succeeds; return the new era, and whether it has paused."""
         with self._cut(self._host.name, unheard):
             screen = await self._type_restore(unheard)
+        refusals = 0
         while screen.code:
             if screen.code == output.UNFORESEEN:
                 raise Broken(f"the restore of {self._host.name} has met an internal error: {screen.remarks}")
             await asyncio.sleep(RETRY_S)
-            screen = await self._type_restore([])
+            refusals += "add --replica 1" in screen.remarks
+            screen = await self._type_restore([], *(["--replica", "1"] if refusals > REFUSALS_MAX else []))
         answer = json.loads(screen.answer)
         return parse_origin(answer["origin"]), answer["is_paused"]
 
-    async def _type_restore(self, unheard: list[str]) -> Screen:
+    async def _type_restore(self, unheard: list[str], *options: str) -> Screen:
         host = self._host
         directory = host.config.directory
         root_key = directory.with_suffix(".key")
@@ -231,7 +235,7 @@ class DestructionStory:
         self._heard.clear()
         self._failed.clear()
         words = ("--dir", directory, "--root-key", root_key, "--from", invitation, "--listen", "127.0.0.1:0")
-        screen = await self._terminal.type("node", "restore", *words, "--yes", "--json")
+        screen = await self._terminal.type("node", "restore", *words, *options, "--yes", "--json")
         for line in screen.remarks.replace(str(directory.parent), "").splitlines():
             self._trace.note("screen", host.name, line)
         return screen
