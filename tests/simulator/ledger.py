@@ -78,6 +78,10 @@ class Participants:
         gone = self.contested | self.left
         return [host for host in self.hosts.values() if host.config.agency not in gone]
 
+    def may_hold_more(self, host: Host, agency: str) -> bool:
+        """Return whether a machine may hold the last entries of a destroyed log, and give them to nobody."""
+        return host.name in self.liars and agency in self.destroyed
+
     def machines_of(self, agency: str) -> list[Host]:
         """Return the machines of one agency."""
         return [host for host in self.hosts.values() if host.config.agency == agency]
