@@ -6,6 +6,8 @@ from ledger.sentence import Sentence
 
 KEY_STOLEN = "key_stolen"
 ROOT_CHANGED = "root_changed"
+AFTER_A_LOSS = frozenset({"restored", "key_lost"})
+"""The reasons with which a node may not have fetched the other agencies' logs again yet."""
 REASON_TEXTS = {
     "fork": Sentence("the log had two histories"),
     "key_lost": Sentence("a key was lost"),

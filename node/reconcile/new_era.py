@@ -33,7 +33,7 @@ from ledger.forks.branches import START, Branches
 from ledger.forks.fork_choice import ForkChoice
 from ledger.forks.graph import ForkGraph, fork_graph
 from ledger.forks.new_root import ConfirmedKeys, Inheritance, foreign_eras
-from ledger.forks.reasons import KEY_STOLEN
+from ledger.forks.reasons import AFTER_A_LOSS, KEY_STOLEN
 from ledger.forks.repair import (
     BranchFacts,
     OpeningPlan,
@@ -369,7 +369,8 @@ def choose_start(
         facts = replace(facts, trusted=_trusted_state(history, main, fork_choice) if main else START)
     era = facts.final_head.next_era if facts.final_head else _next_era(own, fork_choice)
     kept = keep or repair.choose_kept(fork_choice.branches.before(era), facts)
-    kept = repair.before_unknown_pins(kept, fork_choice, _stored_cards(stored, history.rosters()))
+    if reason_code not in AFTER_A_LOSS:  # or a card that is only still to be fetched would cut the log
+        kept = repair.before_unknown_pins(kept, fork_choice, _stored_cards(stored, history.rosters()))
     if not fork_choice.contains(kept) and any(
         map(fork_choice.is_cut_off, fork_choice.branches.history(kept))
     ):
