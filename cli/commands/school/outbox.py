@@ -37,7 +37,7 @@ from pledger.workspace.families.shares import fetch_ended_shares
 from pledger.workspace.opening import hold_session
 from pledger.workspace.recording.submit import submit_result
 from pledger.workspace.store.folder import WorkspaceFolder, open_workspace
-from pledger.workspace.store.hidden import HIDDEN
+from pledger.workspace.store.hidden import requested_hashes
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.store.unsaved import unsaved_entries
 from pledger.workspace.sync.delivery import Delivery, Outcome
@@ -429,7 +429,7 @@ def hidden_command(session: Session, *, named: tuple[str, ...], keep: bool, dest
         count = erasures.keep(cases)
         output.show({"kept": count}, say("records kept and shown again: {records}", count))
     else:
-        if requested := HIDDEN.read(session.store).requested:
+        if requested := requested_hashes(session.store):
             output.tell(News(code="erasure.requested", count=len(requested)))
         values = [
             {

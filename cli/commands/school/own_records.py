@@ -20,7 +20,9 @@ from ledger.origin import parse_origin
 from ledger.records.record import Record
 from ledger.tlog.proof import TlogProof
 from pledger.i18n import say, say_word, translated
+from pledger.workspace.catch_up import catch_up_to_read
 from pledger.workspace.store.folder import WorkspaceFolder
+from pledger.workspace.store.history import flag_names
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
 
@@ -62,16 +64,18 @@ class CheckedReceipt:
 def describe_own(session: Session, name: str) -> Answer:
     """Describe the record or entry whose id starts with ``name``, and check its receipt."""
     update_receipts(session)
+    catch_up_to_read(session)
     stored, record = find_own(session, name, session.history().entries_about(name))
     receipt = None if stored.receipt is None else checked_receipt(stored, session.workspace)
     shown = [record] if record else stored.records
-    later_changes = list(map(session.history().later_change, shown))
-    records = [
-        record_value(session, stored, shown_record, later)
-        for shown_record, later in zip(shown, later_changes, strict=True)
-    ]
-    pairs = zip(records, later_changes, strict=True)
-    lines = [line for described, later in pairs for line in record_lines(session, described, later)]
+    history = session.history()
+    records = list[dict[str, Any]]()
+    lines = list[str]()
+    for one in shown:
+        state = history.state(one)
+        later = history.later_change(one)
+        records.append(record_value(session, stored, one, later) | {"flags": flag_names(state)})
+        lines += record_lines(session, records[-1], state, later)
     value = {
         "entry_id": stored.entry_id.hex(),
         "state": stored.state,
@@ -106,9 +110,14 @@ def checked_receipt(stored: OutboxEntry, workspace: WorkspaceFolder) -> CheckedR
 def find_own(
     session: Session, prefix: str, among: Sequence[OutboxEntry] | None = None
 ) -> tuple[OutboxEntry, Record | None]:
-    """Return the entry or record whose hash starts with ``prefix``, even if its content is erased."""
-    misfiled = [(stored, record) for stored, record in session.history().named(prefix) if not record.fields]
-    return misfiled[0] if len(misfiled) == 1 else session.outbox.find(prefix, among)
+    """Return the entry or record whose hash starts with ``prefix``, even if its content is withheld."""
+    history = session.history()
+    if len(empty := [pair for pair in history.named(prefix, with_hidden=True) if not pair[1].fields]) == 1:
+        return empty[0]
+    entries = session.outbox.about([prefix]) if among is None else among
+    if not all(history.shows(stored.state) for stored in entries):
+        history.check_key()
+    return session.outbox.find(prefix, entries)
 
 
 def _entry_line(stored: OutboxEntry) -> str:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from cli.wording.state import state_sentences
 from ledger.origin import parse_origin
 from ledger.records.record import Record
+from ledger.records.state import RecordState
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import parse_note
 from ledger.tlog.proof import parse_proof
@@ -34,7 +36,9 @@ def record_value(
     }
 
 
-def record_lines(session: Session, value: dict[str, Any], later: LaterChange | None) -> list[str]:
+def record_lines(
+    session: Session, value: dict[str, Any], state: RecordState, later: LaterChange | None
+) -> list[str]:
     """Return the lines that describe a record, given its `record_value`."""
     fields = ", ".join(f"{name}={field}" for name, field in value["fields"].items())
     pupil = value["pupil"] or say("not in the register")
@@ -47,10 +51,9 @@ def record_lines(session: Session, value: dict[str, Any], later: LaterChange | N
             period=value["period"],
             pupil=pupil,
         ),
-        say("  fields  {fields}", fields)
-        if fields
-        else say("  fields  erased on this computer too, because the record was entered for the wrong pupil"),
+        *([say("  fields  {fields}", fields)] if fields else []),
         *of,
+        *(say("  state   {sentence}", sentence) for sentence in state_sentences(state)),
         *([say("  later   {what}", change_text(session, later))] if later else []),
     ]
 

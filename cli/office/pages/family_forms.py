@@ -18,6 +18,7 @@ from cli.office.web.responses import Answer, GoTo, Message, Page, PageRequest, i
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from ledger.records.requests import PAPER
+from ledger.records.state import Use, obstacles
 from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence, joined
 from pledger.errors import Usage
@@ -228,7 +229,7 @@ def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, ti
         years=[school_year(today.replace(year=today.year - ago, day=1)) for ago in range(YEARS)],
         agencies=view.workspace.rosters()[-1].titles,
         purposes=OUTSIDE,
-        records=[row for row in rows_about(view, pupil) if row[0].is_live and row[2]],
+        records=[row for row in rows_about(view, pupil) if not obstacles(row[0].state, Use.READ) and row[2]],
         reasons=REASONS,
         asked=request.text("asked"),
         act=request.text("act"),

@@ -8,7 +8,8 @@ from cli.office.parts.fields import line_about
 from cli.office.web.render import day, mark_text, word
 from cli.office.web.responses import in_address
 from ledger.records.record import Record
-from pledger.i18n import quoted, say
+from ledger.records.state import WORDING, RecordState
+from pledger.i18n import quoted, say, translated
 from pledger.protocol.signed_request import WHOLE_RECORD
 from pledger.spoken import is_own_field, spoken
 from pledger.workspace.model.pupil import Pupil
@@ -39,7 +40,7 @@ class DisputedRecord:
     @property
     def text(self) -> str:
         """The family's objection, and the school's answer."""
-        text = say("The family says that this record is wrong.")
+        text = translated(WORDING[RecordState.OBJECTED].sentence)
         if self.right:
             text = say(
                 "The family says that the mark should be {right}, not {value}.",
@@ -59,7 +60,7 @@ class DisputedRecord:
 
 def disputed_record(view: WorkspaceView, record: Record) -> DisputedRecord | None:
     """Return a record with the family's objection; None if there is no objection."""
-    objection = view.disputed.get(record.hash)
+    objection = view.history.objection(record)
     if objection is None:
         return None
     return DisputedRecord(

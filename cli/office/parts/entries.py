@@ -10,6 +10,7 @@ from cli.office.web.responses import in_address
 from cli.wording.advice import advice_for_code
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
+from ledger.records.state import RecordState, Use, obstacles
 from ledger.schema.record_types import is_withdrawal
 from pledger.base.refusals import parse_reason
 from pledger.i18n import say, say_label, translated, translated_under
@@ -81,7 +82,9 @@ def lists_with(view: WorkspaceView, entry_ids: Collection[bytes]) -> list[Signed
 
 def suspect_lists(view: WorkspaceView) -> list[SignedList]:
     """Return the lists that were signed with a stolen key, and have records that nobody has checked yet."""
-    return [found for found in lists_with(view, view.history.suspect) if found.opens and not found.is_over]
+    return [
+        found for found in lists_with(view, view.history.suspect_entries) if found.opens and not found.is_over
+    ]
 
 
 def with_full_title(view: WorkspaceView, signed_list: SignedList) -> SignedList:
@@ -112,25 +115,27 @@ def _topic_of(view: WorkspaceView, record: Record) -> str:
 def _lists_of(view: WorkspaceView, entries: Iterable[IndexedEntry]) -> list[SignedList]:
     """Join the entries that were signed together into lists, the newest first."""
     together = dict[tuple[int, bytes, str, str, str], list[IndexedEntry]]()
-    for entry in entries:
+    states = dict[bytes, list[RecordState]]()
+    for entry in (entry for entry in entries if view.history.shows(entry.state)):
         summary = entry.summary
+        states[entry.entry_id] = view.history.states_in(entry)
         reason = view.reasons.get(entry.entry_id, "")
-        title = _title(summary, view.register) if view.shown_in(entry) else say("Records that were erased")
+        title = _title(summary, view.register) if states[entry.entry_id] else say("Records that were erased")
         together.setdefault((summary.created_ms, summary.author, title, entry.state, reason), []).append(
             entry
         )
     return [
         SignedList(
             title=title,
-            count=sum(len(view.shown_in(entry)) for entry in parts),
+            count=sum(len(states[entry.entry_id]) for entry in parts),
             time_ms=created_ms,
             state=state,
             refusal=refusal_of(reason) if state == "refused" else None,
             by=_signer_of(view, author),
             entries=tuple(entry.entry_id.hex() for entry in parts),
-            opens=any(set(entry.summary.kinds) - {KEY_KIND} and view.shown_in(entry) for entry in parts),
-            is_over=not any(map(view.has_live_records, parts)),
-            is_suspect=any(entry.entry_id in view.history.suspect for entry in parts),
+            opens=any(set(entry.summary.kinds) - {KEY_KIND} and states[entry.entry_id] for entry in parts),
+            is_over=all(obstacles(state, Use.READ) for entry in parts for state in states[entry.entry_id]),
+            is_suspect=any(entry.entry_id in view.history.suspect_entries for entry in parts),
             is_correction=all(entry.summary.corrections == len(entry.summary.records) for entry in parts),
             typed=parts[0] if len(parts) == 1 and _is_typed(parts[0].summary) else None,
         )

@@ -9,6 +9,7 @@ from datetime import date
 from cli.office.parts.fields import line_about
 from cli.office.web.state import Office
 from ledger.records.record import Record
+from ledger.records.state import Use
 from ledger.schema.record_types import RecordSchema
 from pledger.drafts.names import sort_key
 from pledger.spoken import spoken
@@ -55,11 +56,11 @@ class YearlyMarks:
     """The marks by subject, then by school year."""
 
 
-def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
-    """Return the report card of a pupil for a school year."""
+def card_of(office: Office, pupil: Pupil, year: str, use: Use) -> ReportCard:
+    """Return the report card of a pupil for a school year, with the records that allow a use."""
     view = office.view()
     book = view.gradebook_around(pupil, year)
-    records = [held.record for held in view.in_year([pupil], year)[pupil.pseudonym]]
+    records = [held.record for held in view.in_year([pupil], year, use=use)[pupil.pseudonym]]
     marks = {(mark.subject, mark.term): record for record in records if (mark := given_mark(record))}
     missing = _missing_marks(book, pupil, office.today)
     last = book.stay_on(pupil, book.last_day("year"))
@@ -80,7 +81,9 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
             record.fields["term"]: record for record in records if record.kind == "attendance_summary"
         },
         others=achievements_among(records, view.record_schema),
-        gaps=find_gaps(view, [pupil], (*MARKS_AND_DAYS, *achievement_kinds_of(view.record_schema)), year),
+        gaps=find_gaps(
+            view, [pupil], (*MARKS_AND_DAYS, *achievement_kinds_of(view.record_schema)), year, use=use
+        ),
     )
 
 

@@ -45,7 +45,7 @@ from pledger.workspace.store.backup_folder import RENEWAL, RenewalState, backup_
 from pledger.workspace.store.database import AMONG
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.folder import format_settings, scratch_in
-from pledger.workspace.store.hidden import HIDDEN
+from pledger.workspace.store.hidden import destroyed_hashes
 from pledger.workspace.store.missing import BACKUP, note_names_saved
 from pledger.workspace.store.notices import pack_notices
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
@@ -154,7 +154,7 @@ def _digest(session: Session) -> bytes:
         [colleague.key for colleague in read_colleagues(session.store).all],
         format_settings(session.workspace.settings),
     ]
-    destroyed = b"".join(sorted(HIDDEN.read(session.store).destroyed()))
+    destroyed = b"".join(sorted(destroyed_hashes(session.store)))
     topics = json.dumps(session.outbox.scans.topics()).encode()
     return hashlib.sha256(codec.dump(content) + topics + destroyed).digest()
 
@@ -187,7 +187,7 @@ def _write_files(session: Session, own: Path, state: RenewalState) -> None:
 def _scan_files(session: Session) -> Mapping[str, int]:
     """Return the topic of each scan by the name of its file, without those of records that are destroyed."""
     kept = session.outbox.scans
-    destroyed = HIDDEN.read(session.store).destroyed()
+    destroyed = destroyed_hashes(session.store)
     outboxes = (session.outbox, session.shared)
     hidden = (one for box in outboxes for one in box.about(map(bytes.hex, destroyed), with_hidden=True))
     erased = kept.topics_of(record for one in hidden for record in one.records if record.hash in destroyed)

@@ -9,7 +9,7 @@ from ledger.records.record import Record
 from ledger.sentence import Sentence
 from pledger.errors import Usage
 from pledger.i18n import say
-from pledger.workspace.catch_up import catch_up
+from pledger.workspace.catch_up import require_news
 from pledger.workspace.colleagues.thefts import fetch_suspect
 from pledger.workspace.families.slips import CERTIFICATE_PAGE, address_for_families
 from pledger.workspace.model.pupil import Pupil, by_name
@@ -85,7 +85,7 @@ def issue_certificates(session: Session, records: Iterable[Record]) -> list[tupl
 
     Asking again gives the same links, also on a colleague's computer. Raises `Usage` if no record is lasting.
     """
-    catch_up(session, "colleagues")
+    require_news(session)
     session.require_cards()
     kinds = session.record_schema.lasting
     lasting = [record for record in records if record.kind in kinds]

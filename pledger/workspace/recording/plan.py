@@ -34,7 +34,6 @@ from pledger.workspace.recording.checks import FACT_WITHDRAWN, is_confirmed, rev
 from pledger.workspace.recording.other_stays import ERASED, OtherStays
 from pledger.workspace.recording.submit import SubmitResult, record_drafts
 from pledger.workspace.store.excused_marks import NO_MARKS, set_no_marks
-from pledger.workspace.store.history import live_in
 from pledger.workspace.store.register import NOBODY, PupilNames, Register, changes_of
 from pledger.workspace.sync.session import Session
 
@@ -289,7 +288,8 @@ def _ordered(problems: Iterable[CellProblem]) -> tuple[CellProblem, ...]:
 def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft], list[CellProblem]]:
     """Return the drafts with no fact waiting in the outbox, and a problem for each conflicting draft."""
     tags = session.outbox.tags
-    waiting = {fact: record for record in live_in(session.outbox.waiting()) if (fact := tags.fact_of(record))}
+    live = session.history().allowing(Use.READ, session.outbox.waiting())
+    waiting = {fact: record for record in live if (fact := tags.fact_of(record))}
     new_drafts = list[Draft]()
     clashes = list[CellProblem]()
     for draft in drafts:

@@ -7,22 +7,23 @@ examination offices and clubs have added. The node shows the family who has read
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal, NamedTuple, TypeAlias
 
 from ledger.codec import Hash, MapForm, typed
 from ledger.errors import VerificationError
 from ledger.records.record import Record, parse_record
+from ledger.records.state import RecordState
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.colleagues.thefts import fetch_suspect
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.encrypted import SealedTable
+from pledger.workspace.store.history import flag_names
 from pledger.workspace.store.outbox import OutboxEntry
-from pledger.workspace.store.register import Register
 from pledger.workspace.sync.session import Session
 
-RecordState: TypeAlias = Literal["waiting", "accepted", "certified"]
+Delivered: TypeAlias = Literal["waiting", "accepted", "certified"]
 
 LISTED = SealedTable("listed_records", bytes, bytes)
 """Record hash to entry id, for other people's records that ``pledger portfolio`` has listed. That
@@ -50,7 +51,7 @@ class SignedRecord:
     """The school year, such as ``2026/2027``."""
     fields: Mapping[str, Any]
     """Texts and whole numbers; a day is an ISO text. A withdrawal has only ``reason_code``."""
-    state: RecordState
+    state: Delivered
     """"waiting": signed, but not sent yet. "accepted": in the agency's log. "certified": this workspace also
     holds a receipt that other agencies have cosigned."""
     signed_by: str
@@ -59,6 +60,15 @@ class SignedRecord:
     """Code of the examination office or club that added the record; None for the school's own records."""
     is_suspect: bool = False
     """Whether the key that signed the record has been reported stolen. No certificate can show the record."""
+    flags: list[str] = field(default_factory=list)
+    """All that keeps the record from being plainly in force, the gravest first, such as "withdrawn",
+    "suspect", "objected", "restricted" or "unsent". Empty for a record that simply stands."""
+
+
+class _Place(NamedTuple):
+    entry: str
+    author: str
+    delivered: Delivered
 
 
 class _PortfolioAnswer(MapForm, frozen=True):
@@ -77,19 +87,21 @@ def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
     certified = {
         held.entry_id for held in session.outbox.index.records(pseudonyms) if held.state == "certified"
     }
-    records = list[SignedRecord]()
+    found = list[tuple[Record, bytes, bytes]]()
     for pseudonym in pseudonyms:
         value = session.ask(partial(ask_staff, "portfolio", {"pseudonym": pseudonym}))
         for owner_part, shown_part, entry_id, author in typed(_PortfolioAnswer, value, "portfolio").records:
             record = parse_record(owner_part, shown_part)
             if record.pseudonym != pseudonym:
                 raise VerificationError("the node answered with a different record from the requested record")
-            state: RecordState = "certified" if entry_id in certified else "accepted"
-            records.append(_described(record, pupil.local_id, entry_id.hex(), author.hex(), state))
-    suspect = {
-        name.hex() for name in fetch_suspect(session, [bytes.fromhex(record.id) for record in records])
-    }
-    records = [replace(record, is_suspect=record.id in suspect) for record in records]
+            found.append((record, entry_id, author))
+    history = session.history()
+    history.note_suspect(fetch_suspect(session, [record.hash for record, _, _ in found]))
+    records = list[SignedRecord]()
+    for record, entry_id, author in found:
+        delivered: Delivered = "certified" if entry_id in certified else "accepted"
+        place = _Place(entry_id.hex(), author.hex(), delivered)
+        records.append(_described(record, history.state(record), pupil.local_id, place))
     return sorted(records, key=lambda record: record.period)
 
 
@@ -106,36 +118,41 @@ def waiting_records(session: Session, pupil: Pupil) -> list[SignedRecord]:
     records = (
         record for stored in entries for record in stored.records if record.pseudonym == pupil.pseudonym
     )
-    return list(signed_records(session.register, entries, records))
+    return list(signed_records(session, entries, records))
 
 
 def signed_records(
-    register: Register, entries: Sequence[OutboxEntry], records: Iterable[Record]
+    session: Session, entries: Sequence[OutboxEntry], records: Iterable[Record]
 ) -> Iterator[SignedRecord]:
     """Yield those of ``records`` that are in ``entries``, in their order.
 
     ``entries`` must not include refused ones.
     """
-    local_ids = {pseudonym: local_id for local_id, pseudonym in register.pseudonyms().items()}
-    places = dict[bytes, tuple[str, str, RecordState]]()
+    local_ids = {pseudonym: local_id for local_id, pseudonym in session.register.pseudonyms().items()}
+    places = dict[bytes, _Place]()
     for stored in entries:
-        state: RecordState = "waiting" if stored.state == "waiting" else "accepted"
-        place = stored.entry_id.hex(), stored.submission.entry.header.author.hex(), state
+        state: Delivered = "waiting" if stored.state == "waiting" else "accepted"
+        place = _Place(stored.entry_id.hex(), stored.submission.entry.header.author.hex(), state)
         places |= {record.hash: place for record in stored.records}
+    history = session.history()
     for record in records:
         if record.hash in places:
-            yield _described(record, local_ids.get(record.pseudonym, ""), *places[record.hash])
+            yield _described(
+                record, history.state(record), local_ids.get(record.pseudonym, ""), places[record.hash]
+            )
 
 
-def _described(record: Record, local_id: str, entry: str, author: str, state: RecordState) -> SignedRecord:
+def _described(record: Record, state: RecordState, local_id: str, place: _Place) -> SignedRecord:
     return SignedRecord(
         id=record.hash.hex(),
-        entry=entry,
+        entry=place.entry,
         pupil=local_id,
         kind=record.kind,
         period=record.period,
         fields=dict(record.fields),
-        state=state,
-        signed_by=author,
+        state=place.delivered,
+        signed_by=place.author,
         issuer=record.issuer,
+        is_suspect=RecordState.SUSPECT in state,
+        flags=flag_names(state),
     )

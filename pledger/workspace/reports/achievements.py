@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 
+from ledger.records.state import Use
 from pledger.drafts.names import plain_name
 from pledger.workspace.model.gradebook import SchoolClass
 from pledger.workspace.reports.gaps import Gap, Reason, achievement_kinds_of, find_gaps
@@ -37,7 +38,7 @@ def count_achievements(view: WorkspaceView, year: str) -> YearOfAchievements:
     kinds = achievement_kinds_of(view.record_schema)
     book = view.school_without_marks(year)
     pupils = [pupil for pupil in view.register.pupils.values() if not pupil.alias_of]
-    held = view.in_year(pupils, year, kinds)
+    held = view.in_year(pupils, year, kinds, Use.EXPORT)
     by_class = {school_class: Counter[str]() for school_class in book.classes}
     by_category = {kind: dict[str, Counter[str]]() for kind in kinds}
     spellings = dict[str, str]()
@@ -51,7 +52,7 @@ def count_achievements(view: WorkspaceView, year: str) -> YearOfAchievements:
             category = spellings.setdefault(plain_name(category), category)
             by_category[record.kind].setdefault(category, Counter())[level] += 1
     total = sum(by_class.values(), Counter[str]())
-    gaps = find_gaps(view, pupils, kinds, year, is_empty=not total)
+    gaps = find_gaps(view, pupils, kinds, year, is_empty=not total, use=Use.EXPORT)
     return YearOfAchievements(
         levels=[level for level in dict.fromkeys([*_levels_of(view, kinds), *total]) if level in total],
         total=total,

@@ -1,4 +1,4 @@
-"""Stores which records signed here are disputed by families, and whether the node's last news arrived.
+"""Stores the families' disputes and restrictions, and whether the node's last news arrived.
 
 The workspace keeps the node's answer: for each disputed record its hash, the right result and the day of the
 objection. The records themselves are in the outbox.
@@ -21,6 +21,8 @@ class Disputes:
 
 
 DISPUTES = SealedValue("wishes", Disputes)
+RESTRICTED = SealedValue("restricted", frozenset[bytes])
+"""Pseudonyms of the pupils whose families forbid showing any records to others."""
 NEWS_FAILED_MS = SealedValue("news_failed", int)
 """Since when (milliseconds since 1970) families' requests could not be fetched; 0 if the last attempt
 succeeded."""

@@ -62,10 +62,6 @@ class HiddenRecords:
         """Return the hashes of the hidden records that the node has destroyed. No backup may have them."""
         return replace(self, requested=frozenset()).hashes()
 
-    def pupils_with_proven(self) -> set[bytes]:
-        """Return the pseudonyms of the pupils whose hidden copies this computer is going to destroy."""
-        return {reported.pseudonym for reported in self.reported.values() if reported.verdict == "proven"}
-
     def by_request(self) -> set[bytes]:
         """Return the hashes of the records that are hidden because of a signed request."""
         proven = {name for name, reported in self.reported.items() if reported.verdict == "proven"}
@@ -114,6 +110,22 @@ ERASED = SealedTable("erased", bytes, tuple[Erased, ...])
 SLIP_EVENTS = SealedTable("slip_events", bytes, tuple[SlipEvent, ...])
 """For each pseudonym: the additional slips, cancelled slips and cancelled requests that the school's staff
 signed."""
+
+
+def requested_hashes(store: SealedStore) -> frozenset[bytes]:
+    """Return the hashes of all records that wait for their erasure, also those that this computer lacks."""
+    return HIDDEN.read(store).requested
+
+
+def destroyed_hashes(store: SealedStore) -> set[bytes]:
+    """Return the hashes of the copies that no backup may have, because the node has destroyed the records."""
+    return HIDDEN.read(store).destroyed()
+
+
+def pupils_with_erased_copies(store: SealedStore) -> set[bytes]:
+    """Return the pseudonyms of the pupils whose hidden copies this computer is going to destroy."""
+    reports = HIDDEN.read(store).reported.values()
+    return {reported.pseudonym for reported in reports if reported.verdict == "proven"}
 
 
 def note_erased(store: SealedStore, records: Iterable[Record], day: int) -> None:

@@ -108,10 +108,10 @@ class _Held:
     stored: OutboxEntry
 
 
-def cases_in(hidden: HiddenRecords) -> list[Case]:
+def read_cases(store: SealedStore) -> list[Case]:
     """Group by pupil the records reported as destroyed without proof; undecided and oldest groups first."""
     groups = dict[tuple[bytes, bool], dict[bytes, Reported]]()
-    for name, reported in sorted(hidden.reported.items()):
+    for name, reported in sorted(HIDDEN.read(store).reported.items()):
         if reported.verdict in ("unchecked", "unproven", "kept"):
             groups.setdefault((reported.pseudonym, reported.verdict == "kept"), {})[name] = reported
     cases = [
@@ -239,7 +239,7 @@ class Erasures:
 
     def cases(self, names: Iterable[str] | None = None) -> list[Case]:
         """Return all unproven erasures by pupil, or those in ``names``; raise `Usage` for an unknown name."""
-        cases = {case.name: case for case in cases_in(HIDDEN.read(self.store))}
+        cases = {case.name: case for case in read_cases(self.store)}
         wanted = list(dict.fromkeys(cases if names is None else names))
         for name in wanted:
             if name not in cases:

@@ -19,10 +19,9 @@ from node.scheduler import finish
 from pledger.protocol.messages import Unreachable
 from pledger.workspace.backup.file import BackupReader
 from pledger.workspace.pupils.privacy_notice import ModelNotice
-from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.outbox import Outbox
 from pledger.workspace.sync import family_news
-from pledger.workspace.sync.erasures import cases_in, erasures_of
+from pledger.workspace.sync.erasures import erasures_of, read_cases
 from pledger.workspace.sync.family_news import fetch_family_news
 from tests.support.agencies import Nodes
 from tests.support.clerks import (
@@ -144,7 +143,7 @@ def test_an_erasure_that_the_damaged_file_knew_applies_to_the_backup(
     erase_fives(clerk, nodes)
     with at_work(clerk) as session:
         fetch_family_news(session)
-        [case] = cases_in(HIDDEN.read(session.store))
+        [case] = read_cases(session.store)
         erasures_of(session).destroy([case])
         fetch_family_news(session)
     with clerk.store.writing() as database:
