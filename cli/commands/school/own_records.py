@@ -18,11 +18,11 @@ from cli.wording.answer import Answer
 from ledger.days import hour_text
 from ledger.origin import parse_origin
 from ledger.records.record import Record
+from ledger.records.state import names_of
 from ledger.tlog.proof import TlogProof
 from pledger.i18n import say, say_word, translated
 from pledger.workspace.catch_up import catch_up_to_read
 from pledger.workspace.store.folder import WorkspaceFolder
-from pledger.workspace.store.history import flag_names
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
 
@@ -74,7 +74,7 @@ def describe_own(session: Session, name: str) -> Answer:
     for one in shown:
         state = history.state(one)
         later = history.later_change(one)
-        records.append(record_value(session, stored, one, later) | {"flags": flag_names(state)})
+        records.append(record_value(session, stored, one, later) | {"flags": names_of(state)})
         lines += record_lines(session, records[-1], state, later)
     value = {
         "entry_id": stored.entry_id.hex(),

@@ -59,7 +59,7 @@ class YearlyMarks:
 def card_of(office: Office, pupil: Pupil, year: str, use: Use) -> ReportCard:
     """Return the report card of a pupil for a school year, with the records that allow a use."""
     view = office.view()
-    book = view.gradebook_around(pupil, year)
+    book = view.gradebook_around(pupil, year, use)
     records = [held.record for held in view.in_year([pupil], year, use=use)[pupil.pseudonym]]
     marks = {(mark.subject, mark.term): record for record in records if (mark := given_mark(record))}
     missing = _missing_marks(book, pupil, office.today)

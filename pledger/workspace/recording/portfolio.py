@@ -14,12 +14,11 @@ from typing import Any, Literal, NamedTuple, TypeAlias
 from ledger.codec import Hash, MapForm, typed
 from ledger.errors import VerificationError
 from ledger.records.record import Record, parse_record
-from ledger.records.state import RecordState
+from ledger.records.state import RecordState, names_of
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.colleagues.thefts import fetch_suspect
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.encrypted import SealedTable
-from pledger.workspace.store.history import flag_names
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
 
@@ -154,5 +153,5 @@ def _described(record: Record, state: RecordState, local_id: str, place: _Place)
         signed_by=place.author,
         issuer=record.issuer,
         is_suspect=RecordState.SUSPECT in state,
-        flags=flag_names(state),
+        flags=names_of(state),
     )

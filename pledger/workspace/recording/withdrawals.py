@@ -7,26 +7,30 @@ because its proofs no longer verify as standing.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from ledger.records.record import Record
-from ledger.records.state import ENDED, RecordState
+from ledger.records.state import ENDED, RecordState, Use, obstacles
 from pledger.errors import Usage
-from pledger.workspace.store.outbox import PREFIX_MIN
+from pledger.protocol.messages import ProblemAnswer
+from pledger.protocol.signed_request import ask_hidden
+from pledger.workspace.store.outbox import PREFIX_MIN, OutboxEntry
 from pledger.workspace.sync.session import Session
 
 
-class WholeEntry(NamedTuple):
-    """The records of an entry. The hidden ones have no content."""
+class Covered(NamedTuple):
+    """What the withdrawal of some entries covers, and what it cannot cover."""
 
     records: Sequence[Record]
-    erased: Sequence[bytes]
-    """Hashes of the records that were erased without having been corrected or withdrawn."""
+    """The hidden ones have no content."""
+    left_out: Mapping[bytes, RecordState]
+    """The states of the records that cannot be withdrawn from here, and have not ended otherwise, by hash."""
 
 
-def find_whole_entry(session: Session, name: str) -> WholeEntry | None:
-    """Return the records of the own entry whose id starts with ``name``; None if no entry fits.
+def find_entry(session: Session, name: str) -> OutboxEntry | None:
+    """Return the own entry whose id starts with ``name``, for `covered_in`; None if no entry fits.
 
     Raises `Usage` for an entry of corrections, whose records have to be named separately.
     """
@@ -34,18 +38,36 @@ def find_whole_entry(session: Session, name: str) -> WholeEntry | None:
     matches = [stored for stored in entries if stored.entry_id.hex().startswith(name)]
     if len(name) < PREFIX_MIN or len(matches) != 1:
         return None
-    [stored] = matches
-    history = session.history()
-    records = history.records_in(stored)
-    if any(record.supersedes for record in records):
+    if any(record.supersedes for record in matches[0].records):
         raise Usage(
             "entry {entry} contains corrections or withdrawals: specify its records one by one", name[:16]
         )
-    latest = {record.hash: history.newest(record) for record in records}
-    erased = {
-        name for name, newest in latest.items() if newest and RecordState.ERASED in history.state(newest)
-    }
-    gone = [
-        name for name in stored.gone if not history.state_of_tag(session.outbox.tags.record(name)) & ENDED
-    ]
-    return WholeEntry([record for record in records if record.hash not in erased], sorted([*erased, *gone]))
+    return matches[0]
+
+
+def covered_in(session: Session, stored: OutboxEntry, *, offline: bool = False) -> Covered:
+    """Return the records of a stored entry. The node describes the hidden ones that this computer lacks."""
+    history = session.history()
+    records = history.records_in(stored)
+    left_out = dict[bytes, RecordState]()
+    for name in sorted(stored.gone):
+        state = history.state_of_hash(name)
+        is_hidden = RecordState.HIDDEN in state and not obstacles(state, Use.WITHDRAW)
+        if is_hidden and not offline and (described := _fetch_hidden(session, name)):
+            records.append(described)
+        elif not state & ENDED:
+            left_out[name] = state
+    for record in records:
+        latest = history.newest(record)
+        if latest and RecordState.ERASED in (state := history.state(latest)):
+            left_out[record.hash] = state
+    return Covered([record for record in records if record.hash not in left_out], left_out)
+
+
+def _fetch_hidden(session: Session, record_hash: bytes) -> Record | None:
+    try:
+        return session.ask(partial(ask_hidden, record_hash))
+    except ProblemAnswer as answer:
+        if answer.problem.code != "node.unreadable":
+            raise
+        return None

@@ -169,23 +169,20 @@ def test_no_proof_is_written_against_the_familys_no(clerk: Clerk) -> None:
         assert not path.exists()
 
 
-def test_a_proof_of_a_corrected_or_withdrawn_record_comes_with_a_warning(clerk: Clerk) -> None:
-    """The proof is written, because the record was really recorded."""
+def test_a_corrected_or_withdrawn_record_gets_no_proof(clerk: Clerk) -> None:
+    """The refusal names the later record, even if that is not sent yet."""
     alg, geo = signed(clerk, "Алгебра", "5").hash.hex(), signed(clerk, "География", "4").hash.hex()
     path = clerk.folder / "before.json"
     assert clerk.type("prove", alg, "-o", path).stderr == ""
     [new] = confirm(clerk, "correct", alg, "value=4")["mended"][0]["new"]
     [back] = confirm(clerk, "withdraw", geo, "--reason", "decision_changed", "--offline")["mended"][0]["new"]
-    for name, after, says in (
-        (alg, new["record"], f"has changed since it was signed (corrected by record {new['record']}),"),
-        (geo, back["record"], f"was changed (record {back['record']}) (not sent yet)),"),
+    path = clerk.folder / "after.json"
+    for name, says in (
+        (alg, f"corrected by record {new['record']}"),
+        (geo, f"was changed (record {back['record']}) (not sent yet)"),
     ):
-        path = clerk.folder / f"{name}.json"
-        assert says in clerk.type("prove", name, "-o", path).stderr
-        assert parse_record_proof(parse_award(path.read_bytes())[0]).record_hash.hex() == name
-        again = clerk.ask("prove", name, "-o", f"{path}.2")
-        assert again["became"]["record"] == after
-    path = clerk.folder / "new.json"
+        assert says in clerk.type("prove", name, "-o", path, code=2).stderr
+        assert not path.exists()
     assert clerk.type("prove", new["record"], "-o", path).stderr == ""
 
 

@@ -31,7 +31,7 @@ from pledger.workspace.store.folder import (
 )
 from pledger.workspace.store.register import has_register
 from tests.support.agencies import Agency, Nodes
-from tests.support.clerks import AS_CLASS, MARK_FIELDS, NOTICE_2026, Computer
+from tests.support.clerks import AS_CLASS, MARK_FIELDS, NOTICE_2026, Clerk, Computer, sign_marks
 from tests.support.list_files import book
 from tests.support.memory_ledger import MemorySource, World
 from tests.support.pupil_changes import at_work
@@ -338,18 +338,17 @@ def test_a_mistyped_assignment_of_append_is_a_usage_error(enrolled: Computer) ->
         assert says in enrolled.type(*append, *words, code=2).stderr
 
 
-def test_a_record_is_proven_to_an_outsider(enrolled: Computer, script: Script, world: World) -> None:
+def test_a_record_is_proven_to_an_outsider(clerk: Clerk) -> None:
     """The file verifies under the log key, has no pseudonym, and is never overwritten."""
-    script("accept", "accept")
-    value = enrolled.ask("import", enrolled.file("results.csv", RESULTS), "--yes")
-    name, path = value["entries"][0]["records"][0], enrolled.folder / "anna.json"
-    enrolled.type("prove", name, "-o", path)
+    sign_marks(clerk, "Алгебра", 5)
+    name, path = clerk.records()[-1].hash.hex(), clerk.folder / "anna.json"
+    clerk.type("prove", name, "-o", path)
     record_proof = parse_record_proof(parse_award(path.read_bytes())[0])
-    check_record_proof(record_proof, target(world.logs[AGENCY]).log)
+    check_record_proof(record_proof, clerk.agency.verifier)
     assert record_proof.record_hash.hex() == name
-    assert not any(pseudonym in path.read_bytes() for pseudonym in enrolled.register().pseudonyms().values())
+    assert not any(pseudonym in path.read_bytes() for pseudonym in clerk.register().pseudonyms().values())
     before = path.read_bytes()
-    enrolled.type("prove", name, "-o", path, code=4)
+    clerk.type("prove", name, "-o", path, code=4)
     assert path.read_bytes() == before
 
 

@@ -12,7 +12,6 @@ import pytest
 
 from pledger.i18n import Language
 from pledger.workspace.store.download_notes import read_downloads
-from tests.support.agencies import Nodes
 from tests.support.clerks import AS_MARKS, RESULTS, Clerk, colleague_of, live_records
 from tests.support.downloads import rows_of
 from tests.support.lying_node import lying_node
@@ -36,9 +35,7 @@ def saved(office: OfficeClient, topic: str) -> bytes:
     return office.saved
 
 
-def test_each_page_saves_its_records_without_the_node(clerk: Clerk, nodes: Nodes) -> None:
-    for node in nodes.served:
-        node.stop()
+def test_each_page_saves_its_records(clerk: Clerk) -> None:
     with unlocked_office(clerk.home) as office:
         open_pupil(office, ALENA)
         assert marks_in(saved(office, "marks")) == {ALENA: "5"}
@@ -88,7 +85,7 @@ def test_an_erasure_names_the_downloads_that_have_the_record(clerk: Clerk) -> No
     with lying_node(mark.hash):
         told = "".join(clerk.type("outbox", "send").output.split())
     assert "7a-01.csv" in told and "7a-02.csv" not in told
-    with unlocked_office(clerk.home) as office:
+    with lying_node(mark.hash), unlocked_office(clerk.home) as office:
         office.get("signed")
         assert marks_in(saved(office, "marks")) == {TIHON: "4"}
         assert "7a-01.csv" in office.get("classes") and "7a-02.csv" not in office.text

@@ -30,6 +30,7 @@ from pledger.workspace.colleagues.reading_rights import reading_rights
 from pledger.workspace.families.slips import without_slip
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.encrypted import SealedValue
+from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.missing import BACKUP, MISSING, NAMES_SAVED, MissingRecords
 from pledger.workspace.sync.school_name import refresh_registration
 from tests.support.agencies import Nodes, wait_for
@@ -284,7 +285,7 @@ def test_fetched_records_are_destroyed_on_proof_like_all_others(
     clock.later(45)
     fetch(new)
     view = view_of(new)
-    assert len(view.index.marks("2024/2025")) == 1 and not view.cases and not view.history.hidden
+    assert len(view.index.marks("2024/2025")) == 1 and not view.cases and not HIDDEN.read(view.store).hashes()
 
 
 @contextmanager
