@@ -136,6 +136,7 @@ def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
 def show_cases(office: Office, _: PageRequest) -> Answer:
     """Show the automatically imported rows that need a decision, grouped by reason, with checkboxes."""
     view = office.view()
+    view.history.check_key()  # the rows have marks, which a family may have had erased since
     groups = []
     cases = sorted(open_cases(view.store), key=lambda listed: listed.case.pseudonym)
     for reason, (heading, button) in _GROUPS.items():

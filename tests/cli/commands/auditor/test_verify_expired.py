@@ -40,6 +40,7 @@ def test_each_proof_of_a_licence_expires_after_its_last_day(issuer: Issuer, tmp_
             for language in ("en", "ru"):
                 assert not SCHOOL_WORDS.findall(issuer.verdict(target, "--lang", language, code=code))
         assert issuer.user.say("verify", record, code=code).startswith("EXPIRED") == bool(code)
+        assert issuer.user.ask("show", record)["records"][0]["flags"] == ["expired"] * bool(code)
 
 
 def test_a_renewed_licence_reads_replaced_and_not_expired(issuer: Issuer, tmp_path: Path) -> None:
@@ -84,4 +85,4 @@ def test_the_office_marks_an_expired_licence(issuer: Issuer) -> None:
     issuer.license("Diving", "2099-06-15")
     issuer.license("First aid", "2024-06-15")
     with unlocked_office(issuer.user.home / ".pledger") as office:
-        assert office_pages.open_pupil(office, ANA).count("Expired") == 1
+        assert office_pages.open_pupil(office, ANA).count("This record has expired.") == 1

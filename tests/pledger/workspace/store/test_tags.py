@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import replace
+from datetime import date
 from pathlib import Path
 
 import pytest
@@ -41,7 +42,9 @@ class WatchedOutbox:
 
     def history(self) -> History:
         """Return the history as the next command reads it."""
-        return History(store := store_in(self.folder), self.outbox(), Outbox(store, box="shared"))
+        return History(
+            store := store_in(self.folder), self.outbox(), Outbox(store, box="shared"), date(2026, 12, 28)
+        )
 
     def accept(self, *records: Record, taken_back: Collection[bytes] = ()) -> OutboxEntry:
         """Save an accepted entry of these records."""
