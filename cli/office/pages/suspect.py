@@ -31,7 +31,6 @@ from pledger.workspace.recording.corrections import DEFAULT_REASON, Correction, 
 from pledger.workspace.reports.gaps import find_gaps
 from pledger.workspace.reports.topics import kinds_of_topic
 from pledger.workspace.reports.view import WorkspaceView
-from pledger.workspace.store.thefts import THEFTS
 from pledger.workspace.sync.session import Session
 
 routes = Routes()
@@ -41,13 +40,13 @@ routes = Routes()
 def show_suspect(office: Office, _: PageRequest) -> Answer:
     """Show the suspect lists that are still to be checked, and the withdrawals and slips of stolen keys."""
     view = office.view()
-    records = [record for stored in view.entries(view.history.suspect) for record in stored.records]
+    records = [record for stored in view.entries(view.history.suspect_entries) for record in stored.records]
     slips = {record.pseudonym for record in records if record.kind == KEY_KIND}
     return page(
         "suspect.html",
         lists=suspect_lists(view),
         gaps=find_gaps(view, view.register.pupils.values(), kinds_of_topic(view.record_schema, "")),
-        is_unasked=any(map(view.shown_in, THEFTS.read(view.store).unasked(view.index))),
+        is_unasked=view.history.has_unasked_entries,
         has_leavings=any(
             record.kind == "transfer" and view.history.allows(record, Use.READ) for record in records
         ),

@@ -26,7 +26,7 @@ from pledger.workspace.colleagues.authorship import ReceivedEntry
 from pledger.workspace.colleagues.completeness import compare_with_node
 from pledger.workspace.colleagues.exchange import take_missing
 from pledger.workspace.colleagues.file import ColleagueFile
-from pledger.workspace.store.hidden import HIDDEN
+from pledger.workspace.store.hidden import requested_hashes
 from pledger.workspace.store.missing import MISSING, MissingRecords
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import changes_to_catch_up
@@ -134,7 +134,7 @@ def recover_pupil(session: Session, pseudonym: bytes) -> None:
 def _queue_shown_again(session: Session) -> None:
     """Queue the pupils whose hidden records are not hidden any more: the family may have changed its mind."""
     missing = MISSING.read(session.store)
-    requested = HIDDEN.read(session.store).requested
+    requested = requested_hashes(session.store)
     still_hidden = {pupil: names for pupil, names in missing.hidden.items() if names <= requested}
     if pupils := missing.hidden.keys() - still_hidden.keys():
         MISSING.write(session.store, replace(missing, queued=missing.queued | pupils, hidden=still_hidden))

@@ -65,7 +65,7 @@ def _with_new_entries(session: Session, thefts: Thefts) -> Thefts:
     samples = dict[bytes, bytes]()
     new = {entry.entry_id for entry in thefts.unasked(session.outbox.index)}
     for stored in (*session.outbox.among(new), *session.shared.among(new)):
-        if shown := stored.without(history.hidden).records:
+        if shown := history.without_hidden(stored).records:
             samples[shown[0].hash] = stored.entry_id
     suspect = {samples[name] for name in fetch_suspect(session, samples) & samples.keys()}
     trusted = set(samples.values()) - suspect

@@ -24,6 +24,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ledger.records.record import Record
+from ledger.records.state import Use
 from ledger.schema.vocabulary import FEED
 from ledger.sentence import pack
 from pledger.base.labels import Label, parse_label
@@ -46,7 +47,6 @@ from pledger.workspace.recording.plan import ListPlan, make_judged_plan, record_
 from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.encrypted import SealedTable
 from pledger.workspace.store.feed_cases import OWN_LISTS, CaseReason, FeedCase, FeedList, row_digest
-from pledger.workspace.store.history import live_in
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
 
@@ -163,7 +163,7 @@ class _Comparison:
         self._before = {case.key: case for case in before.cases}
 
         entries = session.outbox.entries()
-        live = live_in(entries)
+        live = session.history().allowing(Use.READ, entries)
         self._own, self._of_source = _own_records(session, export.name, entries, live)
 
         drafts = _drafts_by_digest(export.name, rows.drafts)
