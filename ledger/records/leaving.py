@@ -7,13 +7,16 @@ page, its saved file, links, shares and the school's staff all follow `hidden_af
 - A result stays if it was logged before the leaving was, and is dated no later than the leaving.
 - A correction, of a result or of a leaving, counts as logged with its first version, and has its own date.
 - After ``graduated``, examination results stay too.
-- A leaving that was corrected or withdrawn still hides what was logged while it was in force. So a school
-  uncovers nothing by taking a leaving back, and a mistyped date hides no earlier result for ever.
+- A leaving that was corrected or withdrawn hides only what was logged while it was in force, so a mistyped
+  date hides no earlier result for ever.
+- It hides nothing once a second person has shown that it was an error: a colleague of the clerk who took it
+  back has recorded a mark for a term that began after that. Until then, a result comes back if its issuer
+  sends it again. So one clerk uncovers nothing by taking a leaving back.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Set
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -22,16 +25,19 @@ from ledger.origin import Place
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.rights import is_kept_by
+from ledger.records.school_terms import TERMS, term_days
 from ledger.schema.record_types import ends_in, is_withdrawal
 
 _NEVER = "9999-12-31"
 
 
 class LoggedAt(NamedTuple):
-    """The position of a record in the log, and the day (ISO) on which it was received."""
+    """The position of a record in the log, the day (ISO) on which it was received, and who signed it."""
 
     place: Place
     day: str
+    person: bytes | None = None
+    """The key of the member of staff; None for a program, or for a key that is reported stolen."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,8 +50,12 @@ class _Leaving:
     """The place of the record's first version."""
     stood: tuple[LoggedAt, LoggedAt] | None
     """When the record was logged, and when it was corrected or withdrawn; None while it is live."""
+    repeated: Set[bytes]
+    """Hashes of the results that their issuers have sent again since the record was taken back."""
 
     def hides_result(self, result: Record, logged: LoggedAt, first_logged: Place) -> bool:
+        if result.hash in self.repeated:
+            return False
         if self.stood is not None and not self.stood[0].place < logged.place < self.stood[1].place:
             return False
         if self.is_graduation and _is_examination(result):
@@ -57,13 +67,16 @@ class _Leaving:
         return first <= day <= last
 
 
-def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], LoggedAt]) -> set[bytes]:
+def hidden_after_leaving(
+    portfolio: Portfolio, logged: Callable[[Record], LoggedAt], repeated: Callable[[], Set[bytes]]
+) -> set[bytes]:
     """Return the hashes of the records of clubs and examination offices to hide because the pupil has left.
 
-    The result includes the records of their accesses. ``logged`` finds a record in the log. It is not called
+    The result includes the records of their accesses. ``logged`` finds a record in the log. ``repeated``
+    returns the hashes of the results that were sent again while no leaving was in force. Neither is called
     for a pupil who has never left.
     """
-    leavings = list(_leavings(portfolio, logged))
+    leavings = list(_leavings(portfolio, logged, repeated))
     if not leavings:
         return set()
 
@@ -91,16 +104,36 @@ def may_destroy(record: Record) -> bool:
     return record.kind != "transfer"
 
 
-def _leavings(portfolio: Portfolio, logged: Callable[[Record], LoggedAt]) -> Iterator[_Leaving]:
+def _leavings(
+    portfolio: Portfolio, logged: Callable[[Record], LoggedAt], repeated: Callable[[], Set[bytes]]
+) -> Iterator[_Leaving]:
     live = ((move, None) for move in portfolio.moves)
     for record, after in (*live, *portfolio.ended.values()):
-        if record is not None and record.kind == "transfer":
+        if record is None or record.kind != "transfer":
+            continue
+        if after is None or not _has_stayed(portfolio, logged(after), logged):
             yield _Leaving(
                 date=record.fields["date"],
                 is_graduation=record.fields["exit_type"] == "graduated",
                 first_logged=logged(_first_version(portfolio, record)).place,
                 stood=None if after is None else (logged(record), logged(after)),
+                repeated=frozenset() if after is None else repeated(),
             )
+
+
+def _has_stayed(portfolio: Portfolio, taken_back: LoggedAt, logged: Callable[[Record], LoggedAt]) -> bool:
+    """Return whether a colleague has recorded a term that began after a leaving was taken back.
+
+    A mark for an earlier term proves nothing: a teacher may enter it late for a pupil who has really left.
+    """
+    of_terms = (one for one in portfolio.live.values() if one.issuer is None and "term" in one.fields)
+    later = (
+        one for one in of_terms if str(term_days(one.period, one.fields["term"], TERMS)[0]) > taken_back.day
+    )
+    return any(
+        at.place > taken_back.place and at.person not in (None, taken_back.person)
+        for at in map(logged, later)
+    )
 
 
 def _first_version(portfolio: Portfolio, record: Record) -> Record:

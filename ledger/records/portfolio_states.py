@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence, Set
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterable, Mapping, Set
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from ledger.records.portfolio import Portfolio, portfolio_records
@@ -11,18 +11,28 @@ from ledger.records.record import Record
 from ledger.records.rights import is_in_force
 from ledger.records.state import BLOCKED_BY, RecordState, Use
 from ledger.records.wishes import open_objections
-from ledger.schema.record_types import is_withdrawal
+from ledger.schema.record_types import is_expired, is_withdrawal
+
+_ALL = ~RecordState.LIVE
 
 
 @dataclass(frozen=True, kw_only=True)
 class PortfolioStates:
-    """Finds the states of a portfolio's records. Each fact is computed only when a question needs it."""
+    """Finds the states of a portfolio's records.
+
+    A flag is computed when a question first needs it, and then for all records at once. So a question about
+    a further record costs only a look-up.
+    """
 
     portfolio: Portfolio
+    today: str
+    """The day (ISO) by which a record is `RecordState.EXPIRED`."""
     proven: Set[bytes]
     """Hashes of the records that a resent proof of erasure hides."""
     after_leaving: Callable[[], Set[bytes]]
-    signed_by_thief: Callable[[Sequence[Record]], Set[bytes]]
+    signed_by_thief: Callable[[Collection[Record]], Set[bytes]]
+    _hashes: dict[RecordState, Set[bytes]] = field(default_factory=dict, init=False)
+    _states: dict[RecordState, Mapping[bytes, RecordState]] = field(default_factory=dict, init=False)
 
     @cached_property
     def versions(self) -> Mapping[bytes, Record]:
@@ -31,58 +41,64 @@ class PortfolioStates:
         return {**portfolio_records(self.portfolio).known, **endings}
 
     @cached_property
-    def hidden(self) -> Set[bytes]:
-        """Hashes of the records that are `RecordState.HIDDEN`."""
-        held = portfolio_records(self.portfolio)
+    def common(self) -> RecordState:
+        """The flags that hold for the whole portfolio."""
         wishes = (self.portfolio.live[name] for name in self.portfolio.wishes)
-        acts = (act for act in wishes if act.kind == "request" and is_in_force(act, held))
-        return {record.hash for act in acts for record in held.to_erase(act)} | self.proven
+        is_restricted = any(wish.fields.get("scope") == "showing" for wish in wishes)
+        return RecordState.RESTRICTED if is_restricted else RecordState.LIVE
 
-    def of(self, record: Record, wanted: RecordState = ~RecordState.LIVE) -> RecordState:
+    def of(self, record: Record, wanted: RecordState = _ALL) -> RecordState:
         """Return the ``wanted`` part of a record's state."""
-        state = RecordState.LIVE
-        for member in wanted:
-            if self._holds(member, record):
-                state |= member
-        return state
+        if record.hash not in self.versions:  # the repair of a fork has displaced or rejected it
+            return RecordState.WITHDRAWN & wanted
+        if wanted not in self._states:
+            states = dict[bytes, RecordState]()
+            for flag in wanted:
+                for name in self._hashes_with(flag):
+                    states[name] = states.get(name, RecordState.LIVE) | flag
+            self._states[wanted] = states
+        return self._states[wanted].get(record.hash, RecordState.LIVE)
 
     def obstacles(self, record: Record, use: Use) -> RecordState:
         """Return the part of a record's state that blocks a use."""
         return self.of(record, BLOCKED_BY[use])
 
-    def _holds(self, member: RecordState, record: Record) -> bool:
-        name = record.hash
-        match member:
-            case RecordState.CORRECTED | RecordState.WITHDRAWN if name not in self.portfolio.live:
-                _, after = self.portfolio.ended.get(name, (None, record))
-                return is_withdrawal(after.fields) == (member is RecordState.WITHDRAWN)
+    def having(self, flag: RecordState) -> list[Record]:
+        """Return the records that have a flag, in the order of their hashes."""
+        return [self.versions[name] for name in sorted(self.versions.keys() & self._hashes_with(flag))]
+
+    def is_ended_by_thief(self, record: Record) -> bool:
+        """Return whether the correction or withdrawal of a record is suspect."""
+        ended = self.portfolio.ended.get(record.hash)
+        return ended is not None and bool(self.of(ended[1], RecordState.SUSPECT))
+
+    def _hashes_with(self, flag: RecordState) -> Set[bytes]:
+        if flag not in self._hashes:
+            self._hashes[flag] = frozenset(self._find(flag))
+        return self._hashes[flag]
+
+    def _find(self, flag: RecordState) -> Iterable[bytes]:
+        portfolio = self.portfolio
+        held = portfolio_records(portfolio)
+        match flag:
             case RecordState.MISFILED:
-                return name not in self.portfolio.live and name in self._misfiled
+                return held.misfiled()
+            case RecordState.WITHDRAWN:
+                endings = ((name, after) for name, (_, after) in portfolio.ended.items())
+                pairs = ((name, after.hash) for name, after in endings if is_withdrawal(after.fields))
+                return (name for pair in pairs for name in pair)
+            case RecordState.CORRECTED:
+                return portfolio.ended.keys() - self._hashes_with(RecordState.WITHDRAWN)
             case RecordState.HIDDEN:
-                return name in self.hidden
+                wishes = (portfolio.live[name] for name in portfolio.wishes)
+                acts = (act for act in wishes if act.kind == "request" and is_in_force(act, held))
+                return {record.hash for act in acts for record in held.to_erase(act)} | self.proven
             case RecordState.AFTER_LEAVING:
-                return name in self._after_leaving
-            case RecordState.RESTRICTED:
-                return is_showing_forbidden(self.portfolio)
-            case RecordState.OBJECTED:
-                return name in self._objected
+                return self.after_leaving()
             case RecordState.SUSPECT:
-                return bool(self.signed_by_thief([record]))
-        return False
-
-    @cached_property
-    def _misfiled(self) -> Set[bytes]:
-        return portfolio_records(self.portfolio).misfiled()
-
-    @cached_property
-    def _after_leaving(self) -> Set[bytes]:
-        return self.after_leaving()
-
-    @cached_property
-    def _objected(self) -> Set[bytes]:
-        return open_objections(self.portfolio).keys()
-
-
-def is_showing_forbidden(portfolio: Portfolio) -> bool:
-    """Return whether the family forbids the school to show any of the child's records to outsiders."""
-    return any(portfolio.live[wish].fields.get("scope") == "showing" for wish in portfolio.wishes)
+                return self.signed_by_thief(self.versions.values())
+            case RecordState.OBJECTED:
+                return open_objections(portfolio)
+            case RecordState.EXPIRED:
+                return (name for name, one in self.versions.items() if is_expired(one.fields, self.today))
+        return self.versions if flag in self.common else ()

@@ -101,7 +101,7 @@ function marksSection(years) {
   );
 }
 
-// Says how many marks the school holds today, without those of later terms. Each year that lacks some gets a warning of its own.
+// Says how many marks the school has given, without those of later terms. Each year that lacks some gets a warning of its own.
 function countsOfMarks(years) {
   const incomplete = years.filter(({year, marks}) => marks.length < year.due || year.has_gaps || !year.due);
   const warning = ({year, marks}) =>
@@ -109,8 +109,8 @@ function countsOfMarks(years) {
       "wait after",
       el("strong", {}, yearText(year.period), ": ", marksCountText(marks.length, year.due), ". "),
       year.later
-        ? t("The total is the number of marks that the school has on record for this year, without later terms.")
-        : t("The total is the number of marks that the school has on record for this year."),
+        ? t("The total is the number of marks that the school has entered for this year, without later terms.")
+        : t("The total is the number of marks that the school has entered for this year."),
       year.has_gaps > 0 && " " + t("The school may have given more marks.")
     );
   const enrolments = unique(years.map(({part}) => part)).map((part) =>

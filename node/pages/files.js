@@ -6,6 +6,7 @@
 /* global ask -- nodes.js */
 /* global button, buttons, grouped, note, paragraphs, question, soft -- parts.js */
 /* global loadRecords, schoolOf, slips -- slips.js */
+/* global may -- state.js */
 /* global daysAfter, dayText, language, n, numberText, t, titleOf, translated, yearText -- words.js */
 /* exported download, expiryNotice, saveAward */
 
@@ -20,7 +21,7 @@ function expiryNotice(slip) {
   const inAYear = daysAfter(slip.seen.today, 366);
   const isAboutChild = ({kind, asked_by}) => !asked_by && !HOUSEKEEPING.includes(kind);
   const expiring = slip.seen.records
-    .filter((record) => isAboutChild(record) && record.state === "live" && !record.is_hidden)
+    .filter((record) => isAboutChild(record) && may(record, "read"))
     .filter(({until}) => until && until <= inAYear)
     .sort((one, other) => one.until.localeCompare(other.until));
   const line = ([, some]) =>

@@ -17,9 +17,10 @@
 /* global PARTS_MAX, nameHash -- secrets.js */
 /* global isShowingForbidden, share -- shares.js */
 /* global decides, openSlipsOf, schoolOf, slipsOf, writeAddress -- slips.js */
+/* global flagWord, isCurrent, may -- state.js */
 /* global marksCountText -- verdict.js */
 /* global dayOf, daysAfter, dayText, has, t, yearText -- words.js */
-/* exported choiceName, isShownByLinks, linkForm, mayShow, newDraft */
+/* exported choiceName, linkForm, mayShow, newDraft */
 
 const RECORDS_MAX = 256; // of one part, as at the node
 const UNFOLDED = 5; // choices of an organisation before "more"
@@ -30,12 +31,12 @@ function newDraft(ticked) {
 }
 
 function mayShow(slip, record) {
-  return !slip.seen.has_left && isShownByLinks(slip, record) && !isShowingForbidden(slip);
+  return !slip.seen.has_left && isOpenToAll(slip, record) && may(record, "show");
 }
 
-function isShownByLinks(slip, record) {
+function isOpenToAll(slip, record) {
   const kinds = slip.seen.sharing ? slip.seen.sharing.purposes.admission || [] : [];
-  return kinds.includes(record.kind) && record.state === "live" && !record.disputed && !record.is_hidden;
+  return kinds.includes(record.kind);
 }
 
 // Marks are chosen by whole school years, so all marks of a year have the same name.
@@ -43,8 +44,8 @@ function choiceName(slip, record) {
   return slip.number + "-" + (isMark(record) ? record.period : hex(record.record));
 }
 
-function marksHeld(slip, period) {
-  return slip.seen.records.filter((record) => isMark(record) && record.state === "live" && record.period === period);
+function yearOf({seen}, period) {
+  return seen.years.find((year) => year.period === period);
 }
 
 // Returns the slip at whose node the link is opened: that which served the page, unless it is a former school's.
@@ -163,9 +164,13 @@ function choiceRows(slip, first) {
   const rows = grouped(records, (record) => choiceName(slip, record)).map(([name, some]) =>
     choice("checkbox", "choice", name, isMark(some[0]) ? marksChoice(slip, some) : recordChoice(some[0]))
   );
-  if (rows.length <= UNFOLDED + 1) return rows.length ? rows : row(soft(t("There are no records to share yet")));
+  const withheld = slip.seen.records.filter((record) => isOpenToAll(slip, record) && isCurrent(record) && !may(record, "show"));
+  const reasons = unique(withheld.map(({flags}) => flagWord(flags[0]))).join(", ");
+  const leftOut = reasons && row(soft(t("Records that cannot be shown: {size} ({reasons}).", {size: withheld.length, reasons})));
+  if (!rows.length) return leftOut || row(soft(t("There are no records to share yet")));
+  if (rows.length <= UNFOLDED + 1) return [rows, leftOut];
   const more = el("summary", {class: "item"}, el("div", {}, t("{size} more", {size: rows.length - UNFOLDED})));
-  return [rows.slice(0, UNFOLDED), el("details", {class: "list"}, more, rows.slice(UNFOLDED))];
+  return [rows.slice(0, UNFOLDED), el("details", {class: "list"}, more, rows.slice(UNFOLDED)), leftOut];
 }
 
 function recordChoice(record) {
@@ -176,8 +181,8 @@ function recordChoice(record) {
 
 function marksChoice(slip, marks) {
   const [{period}] = marks;
-  const held = marksHeld(slip, period).length;
-  const warning = t("Some marks are disputed or hidden. Readers will see “{marks}”.", {
+  const held = yearOf(slip, period).held;
+  const warning = t("Some marks cannot be shown. Readers will see “{marks}”.", {
     marks: marksCountText(marks.length, held)
   });
   const about =
@@ -232,12 +237,7 @@ async function recordedName(slip, draft) {
 // Draws the reader's page from the records at hand, so that no node is asked and no opening is counted.
 function preview({parts}) {
   const answerOf = ({slip, records, name}) => {
-    const year = (period) => ({
-      period,
-      held: marksHeld(slip, period).length,
-      has_gaps: hasGaps(slip, period)
-    });
-    const years = unique(records.filter(isMark).map(({period}) => period)).map(year);
+    const years = unique(records.filter(isMark).map(({period}) => period)).map((period) => yearOf(slip, period));
     const {about, today, levels, enrolled_on} = slip.seen;
     return {name, records, years, about, today, levels, enrolled_on, missing: 0};
   };
@@ -246,8 +246,4 @@ function preview({parts}) {
     title: t("Preview what they will see"),
     back: link("‹ " + t("Back"), () => history.back())
   });
-}
-
-function hasGaps({seen}, period) {
-  return Number(seen.years_with_gaps.includes(period));
 }

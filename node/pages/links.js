@@ -1,25 +1,27 @@
 // Creates, lists, sends and disables links.
 //
 // A link over several slips is an ordinary link at each slip's node. The first link has the list of the others, its
-// parts, sealed for the reader. It also has a note, sealed for the family: [label, secret, parts].
+// parts, sealed for the reader. It also has a note, sealed for the family: [label, secret, parts]. A note with parts and
+// without a secret is a reminder (disabling.js).
 
 /* global hex, joined -- bytes.js */
+/* global confirmEnd, isReminder -- disabling.js */
 /* global el, flat -- elements.js */
 /* global problemText, Wrong -- frame.js */
-/* global isShownByLinks -- link_form.js */
-/* global done, go, goHome, shownChild, sure, to -- navigation.js */
+/* global go, goHome, shownChild, to -- navigation.js */
 /* global PAGE_URL, ask -- nodes.js */
 /* global button, buttons, heading, icon, paragraphs, row, section, soft, unique -- parts.js */
 /* global isPaused -- paused.js */
 /* global Problem -- problem.js */
 /* global random -- protocol.js */
-/* global stateNote -- record_page.js */
+/* global lineOf, stateNote -- record_page.js */
 /* global agencyTitle, isMark -- records.js */
 /* global linkKey, openPadded, sealPadded -- secrets.js */
 /* global isShowingForbidden -- shares.js */
-/* global decides, loadRecords, recordsOf, schoolOf, slips, slipsOf -- slips.js */
-/* global dayText, n, t, translated, yearText -- words.js */
-/* exported confirmEnd, linkSummary, linksOf, makeLink, sealNotesAgain, visitLinks */
+/* global decides, loadRecords, recordOf, recordsOf, schoolOf, slips, slipsOf -- slips.js */
+/* global flagSentence, may -- state.js */
+/* global dayText, t, yearText -- words.js */
+/* exported endAt, linkSummary, linksOf, linkTitle, makeLink, sealNotesAgain, sendLink, visitLinks */
 
 async function makeLink({label, until, parts}) {
   const [first, ...others] = parts.map((part) => Object.assign({secret: random(16)}, part));
@@ -36,7 +38,9 @@ async function makeLink({label, until, parts}) {
   } catch (problem) {
     sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has a leftover part's secret
     if (!(problem instanceof Problem) || problem.code === "too_long") throw problem; // no school's fault
-    throw new Wrong(t("The link was not created.") + " " + schoolOf(sent.pop().slip) + ": " + problemText(problem));
+    const last = sent.pop();
+    const why = problem.code === "node.unreadable" ? await whyRefused(last).catch(problemText) : problemText(problem);
+    throw new Wrong(t("The link was not created.") + " " + schoolOf(last.slip) + ": " + why);
   }
   await Promise.all(parts.map(({slip}) => loadRecords(slip).catch(() => null)));
   const key = (await linkKey(first.secret)).publicKey;
@@ -48,6 +52,17 @@ async function makeLink({label, until, parts}) {
     linkCard(made, contentsText(records)),
     section(t("Your other links"), older.map(linkRow))
   ]);
+}
+
+// Says why a node has refused a part. A refusal is not encrypted and so gives no reason, but the present records do.
+async function whyRefused({slip, records}) {
+  await loadRecords(slip);
+  for (const chosen of records) {
+    const now = recordOf(slip, hex(chosen.record));
+    if (!now) return lineOf(chosen) + ". " + t("This record is no longer available.");
+    if (!may(now, "show")) return lineOf(now) + ". " + flagSentence(now.flags[0]);
+  }
+  return t("This slip has too many links. Disable one that you no longer need, and try again in an hour.");
 }
 
 // Makes a link at one node. A part has only `partOf`: the hash of the name on the slip of the first link.
@@ -87,12 +102,12 @@ async function linksOfChild() {
     )
   );
   const covered = flat(links.map(({partKeys}) => partKeys));
-  return links.filter(({key}) => !covered.includes(hex(key)));
+  return links.filter((link) => !covered.includes(hex(link.key)) && !isReminder(link));
 }
 
 // Seals the notes of links to the key of the slip's new digits.
 async function sealNotesAgain(slip, links) {
-  for (const {key, label, secret, parts} of links.filter((link) => link.secret)) {
+  for (const {key, label, secret, parts} of links.filter((link) => link.secret || link.parts.length)) {
     await ask(slip.node, slip.key, "link", {key, note: await sealPadded("note", slip.key, [label, secret, parts])});
     slip.asked = "link";
   }
@@ -133,7 +148,7 @@ function stoppedText({slip, key}) {
 // Returns how many records of a link or a part a visitor sees.
 function shownCount(link) {
   const {slip, records, stolen = []} = link;
-  const shown = new Set(slip.seen.records.filter((record) => isShownByLinks(slip, record)).map(({record}) => hex(record)));
+  const shown = new Set(slip.seen.records.filter((record) => may(record, "show")).map(({record}) => hex(record)));
   stolen.forEach((name) => shown.delete(hex(name)));
   return stoppedText(link) ? 0 : records.filter((name) => shown.has(hex(name))).length;
 }
@@ -206,7 +221,7 @@ function linkCard(link, contents) {
 // The address is sent alone, without the child's name. Printing is left to /check, whose address has no slip in it.
 function waysToSend({slip, secret}) {
   const url = slip.node.url + "check#" + hex(secret);
-  const mayFollow = !slip.isFormer || slip.node.url === PAGE_URL; // a click tells a node whether it shares this page's domain
+  const mayFollow = slip.node.url === PAGE_URL; // a click tells a node whether it shares this page's domain
   const address = el("p", {class: "soft address"}, url.slice(0, -32), el("wbr", {}), url.slice(-32));
   const send = () => navigator.share({url}).catch((error) => error.name === "AbortError" || copy());
   const copy = () => {
@@ -229,33 +244,4 @@ function waysToSend({slip, secret}) {
     !mayFollow && soft(t("To print, copy the address and open it in a new tab.")),
     address
   ];
-}
-
-function confirmEnd(link) {
-  const text = n("Anyone who opens the link will see that it can no longer be checked.");
-  const pairs = [[t("What"), linkTitle(link)]];
-  const warning = translated(text) + " " + t("You cannot undo this. Copies that people have saved stay with them.");
-  return sure(link.slip, t("Disable this link?"), pairs, warning, t("Disable the link"), async () => {
-    await ask(link.slip.node, link.slip.key, "end_link", {key: link.key});
-    if (link.slip.seen.paused) link.slip.asked = "end_link"; // the first page may have nothing left to confirm
-    const parts = await Promise.all(link.parts.map(endPart));
-    const stillWorks = (agency) =>
-      t(
-        "People who opened the link earlier may still see the records at {agency}. Open the slip for those records, and disable that part of the link under “Your links and certificates”.",
-        {
-          agency: agencyTitle(agency)
-        }
-      );
-    done(() => [t("The link is disabled"), translated(text), flat(parts).map(stillWorks)]);
-  });
-}
-
-// Ends a part; returns its agency if that was not possible. A former school is not contacted for this.
-async function endPart([agency, secret, number]) {
-  const slip = loadedSlip(number);
-  if (!slip) return agency;
-  return endAt(slip, secret).then(
-    () => null,
-    (problem) => (/ended|stolen/.test(problem.code) ? null : agency)
-  );
 }

@@ -1,6 +1,7 @@
 // Shows at the top of the first page what the family has to know or to decide, and what is new.
 
 /* global hex -- bytes.js */
+/* global disablingNotices -- disabling.js */
 /* global el, flat -- elements.js */
 /* global to -- navigation.js */
 /* global button, buttons, grouped, heading, note, paragraphs, row, section, soft, unique -- parts.js */
@@ -8,6 +9,7 @@
 /* global askerText, kindsText, lineOf, recordRow -- record_page.js */
 /* global whoLooked, whoText -- shares.js */
 /* global decides, recordOf, schoolOf, slips -- slips.js */
+/* global flagWord, hasFlag, isCurrent -- state.js */
 /* global agree, hiddenBy, undo, wishText -- wishes.js */
 /* global capital, dayOf, dayText, has, hourText, n, t, titleOf, translated -- words.js */
 /* exported causeText, folded, news, notices, restores */
@@ -59,6 +61,7 @@ function noticesOf(slip) {
   );
   return [
     seen.has_left && note("wait", whose(slip), paragraphs(left)),
+    disablingNotices(slip),
     !seen.waits && [wishesToErase(slip), shorterRetention(slip)]
   ];
 }
@@ -110,7 +113,7 @@ function restores(state) {
 // Lists the other parent's erasure requests, which destroy nothing until this slip agrees.
 function wishesToErase(slip) {
   const {records, key} = slip.seen;
-  const standing = records.filter((wish) => wish.kind === "request" && wish.state === "live" && !wish.is_suspended);
+  const standing = records.filter((wish) => wish.kind === "request" && isCurrent(wish) && !wish.is_suspended);
   const agreed = flat(standing.filter((wish) => wish.asked_by === key.slip).map(({fields}) => fields.kinds));
   const waitsForUs = (wish) => {
     const hidden = hiddenBy(slip, wish);
@@ -151,7 +154,7 @@ function newsOf(slip) {
   const lastVisit = visits.filter((hour) => dayOf(hour) < today).pop();
   if (!lastVisit) return [];
   const isNew = (record) => record.on >= dayOf(lastVisit) && !record.was_seen && !NEVER_NEW.includes(record.kind);
-  const fresh = records.filter((record) => isNew(record) && record.state === "live" && record.asked_by !== key.slip);
+  const fresh = records.filter((record) => isNew(record) && isCurrent(record) && record.asked_by !== key.slip);
   const recent = looks.filter(({hour}) => hour >= lastVisit).sort((one, other) => other.hour - one.hour);
   const newsRow = (title, text, pressed) => row([el("b", {}, title), soft(text)], pressed);
   const ofKind = ([kind, some]) => {
@@ -186,8 +189,15 @@ function newsOf(slip) {
   ];
 }
 
+function suspectLine(slip, record) {
+  const old = recordOf(slip, hex(record.replaces));
+  const line = lineOf(record) + ": " + flagWord("suspect");
+  return old ? line + ". " + t("Before: {old}", {old: lineOf(old)}) : line;
+}
+
 // Says in words what the school answered or corrected.
 function newLine(slip, record) {
+  if (hasFlag(record, "suspect")) return suspectLine(slip, record);
   const about = record.kind === "reply" && recordOf(slip, record.fields.target);
   if (about)
     return t("{record}: the organisation has replied that the record is correct. If you disagree, ask to see the original, such as the mark book.", {

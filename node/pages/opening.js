@@ -1,6 +1,7 @@
 // Opens a slip: shows its status, asks for the family's 16 digits, or generates new digits.
 
 /* global joined, utf8 -- bytes.js */
+/* global resumeDisabling -- disabling.js */
 /* global el, flat -- elements.js */
 /* global coverHeading, Wrong -- frame.js */
 /* global signatureOf -- keys.js */
@@ -14,7 +15,7 @@
 /* global DIGITS, drawDigits, familyKey, luhn -- protocol.js */
 /* global isAtKnownNode, loadWithDigits, once, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
 /* global dayText, numberText, t -- words.js */
-/* exported askState, goToSlip, newDigits, optionalNote, showChild, slipPage */
+/* exported askState, digitsFor, goToSlip, mayContact, newDigits, optionalNote, showChild, slipPage */
 
 const OTHERS_MS = 2000; // how long the first page waits for the other slips' nodes before it is drawn without them
 
@@ -25,6 +26,7 @@ async function goToSlip(slip) {
 }
 
 async function askState(slip) {
+  slip.isChosen = true;
   const listed = loadLedger(PAGE_URL || slip.node.url).catch(() => null);
   slip.state = await unlessRefused(ask(slip.node, slip.printedKey, "slip_state"), {state: "unknown"});
   await listed;
@@ -50,13 +52,20 @@ function digitsFor(slip) {
 async function enter(slip, digits) {
   slip.hasSameDigits = slip !== slips[0] && digits === slips[0].digits;
   writeAddress();
+  await resumeDisabling(slip);
   await showChild(slip.child);
+}
+
+// Returns whether the page may send a slip's requests. A bookmark can be older than a move, and then does not know
+// that a school is a former one. So a node hears of a visit only after the family has pressed one of its slips.
+function mayContact(slip) {
+  return slip.isChosen || (!slip.isFormer && slips.some((other) => other.isChosen && other.node.url === slip.node.url));
 }
 
 // Shows a child's portfolio, with all slips that need no question. A former school is never among them.
 async function showChild(child) {
   setShownChild(child);
-  const others = slipsOf(child).filter((slip) => !slip.seen && !slip.isFormer && digitsFor(slip));
+  const others = slipsOf(child).filter((slip) => !slip.seen && !slip.isFormer && mayContact(slip) && digitsFor(slip));
   const answers = others.map(async (slip) => {
     slip.problem = new Problem("waits");
     try {
@@ -64,11 +73,12 @@ async function showChild(child) {
     } catch (problem) {
       slip.problem = problem;
     }
+    if (slip.seen) await resumeDisabling(slip);
     if (visited[current] === home) redraw();
   });
   await Promise.race([Promise.all(answers), new Promise((resolve) => setTimeout(resolve, OTHERS_MS))]);
   const [first] = slipsOf(child);
-  if (slipsOf(child).some((slip) => slip.seen) || first.isFormer || first.problem || !isAtKnownNode(first)) goHome();
+  if (slipsOf(child).some((slip) => slip.seen) || first.isFormer || first.problem || !mayContact(first)) goHome();
   else await goToSlip(first);
 }
 

@@ -14,16 +14,17 @@ from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
+from ledger.records.state import ALLOWED_DESPITE, names_of
 from node.pages import tweetnacl
 from pledger.theme.style import icons, source_hash, style_sheet, tab_icon
 
 PAGE_TYPE = "text/html; charset=utf-8"
 _HERE = Path(__file__).parent
 _WITHOUT_SCREEN = "problem bytes network keys protocol nodes secrets"
-_SHARED = f"{_WITHOUT_SCREEN} words elements frame parts secret_field records verdict certificate"
+_SHARED = f"{_WITHOUT_SCREEN} words elements frame parts secret_field state records verdict certificate"
 _OF_FAMILY = (
-    "slips navigation opening adding portfolio news record_page wishes shares files link_form links "
-    "paused family"
+    "older_node slips navigation opening adding portfolio news record_page wishes shares files "
+    "link_form links disabling paused family"
 )
 SCRIPTS: Mapping[str, tuple[str, ...]] = {
     "/family": tuple(f"{name}.js" for name in f"{_SHARED} {_OF_FAMILY}".split()),
@@ -59,12 +60,14 @@ def _policy(path: str) -> str:
 def _script(path: str) -> str:
     """Return the script of a page, with the texts of both languages."""
     words = json.loads(text_of("words.json")) | {"icons": icons()}
+    allowed = dict(zip(names_of(ALLOWED_DESPITE), map(names_of, ALLOWED_DESPITE.values()), strict=True))
     pin = {"path": tweetnacl.PATH, "hash": tweetnacl.HASH}
     relay_page = text_of("relay.html").replace("@script@", text_of("relay.js"))
     relay = json.dumps(relay_page).replace("<", r"\u003c")  # a closing tag would end the page's own script
     return "\n".join(
         (
             f"const WORDS = {json.dumps(words, ensure_ascii=False)};",
+            f"const ALLOWED_DESPITE = {json.dumps(allowed)};",
             f"const TWEETNACL = {json.dumps(pin)};",
             f"const RELAY_PAGE = {relay};",
             *map(text_of, SCRIPTS[path]),

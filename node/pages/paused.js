@@ -1,8 +1,9 @@
 // Lists the links and shares that a data loss has paused, and lets the family confirm them.
 
 /* global hex -- bytes.js */
+/* global confirmEnd -- disabling.js */
 /* global el, flat -- elements.js */
-/* global confirmEnd, linkSummary, linksOf -- links.js */
+/* global linkSummary, linksOf -- links.js */
 /* global back, done, go, to -- navigation.js */
 /* global causeText -- news.js */
 /* global ask -- nodes.js */

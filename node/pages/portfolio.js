@@ -10,13 +10,14 @@
 /* global visitLinks -- links.js */
 /* global rowForOneOf, shownChild, to -- navigation.js */
 /* global folded, news, notices -- news.js */
-/* global goToSlip, newDigits, showChild -- opening.js */
+/* global goToSlip, mayContact, newDigits, showChild -- opening.js */
 /* global button, disc, facts, grouped, heading, icon, link, paragraphs, row, section, soft, unique -- parts.js */
 /* global recordPage, recordRow, stateNote, stateNotes, statesOf, subjectPage -- record_page.js */
 /* global achievementRow, colouring, isAchievement, isMark, levelOf, markTable, newestFirst, soleAgencyText,
    studyYearText, whereabouts -- records.js */
 /* global share, whoLooked -- shares.js */
 /* global childName, decides, openSlipsOf, recordsOf, schoolOf, slips, slipsOf, slipText -- slips.js */
+/* global hasFlag, isCurrent -- state.js */
 /* global hideOrErase, wishRows -- wishes.js */
 /* global capital, dayText, numberText, t, titleOf, yearText -- words.js */
 /* exported colouringOf, home, shareButton */
@@ -66,9 +67,10 @@ function home() {
 }
 
 // A correction that is dated after the leaving is withheld. The result then stays in its place, marked as corrected.
-function isNewestShown({seen}, {record, state}) {
-  const hasCorrection = () => seen.records.some(({replaces}) => hex(replaces) === hex(record));
-  return state === "live" || (state === "corrected" && !hasCorrection());
+// So does a result that a thief has withdrawn.
+function isNewestShown({seen}, record) {
+  const hasCorrection = () => seen.records.some(({replaces}) => hex(replaces) === hex(record.record));
+  return isCurrent(record) || ((hasFlag(record, "corrected") || record.is_end_suspect) && !hasCorrection());
 }
 
 function colouringOf(child) {
@@ -112,7 +114,7 @@ function shareButton(ticked) {
 // Returns the child's year of study in a school year, or 0 unless all its enrolments and marks agree.
 // An enrolment in summer does not count, because it may state the class of the next school year.
 function levelIn(records, period) {
-  const live = records.filter(({record}) => record.period === period && record.state === "live");
+  const live = records.filter(({record}) => record.period === period && isCurrent(record));
   const entered = live
     .filter(({record}) => record.kind === "enrolment" && record.fields.date < period.slice(-4) + "-06-01")
     .map(({record}) => record.fields.class_level);
@@ -153,25 +155,24 @@ function yearByYear(records, achievements, drawn) {
   return content.length > 0 && [el("h2", {}, t("Year by year")), el("div", {class: "stack"}, content)];
 }
 
-// Offers each former school whose records are not shown, or the form for its slip if the page has none.
+// Offers each school that the page has not contacted, or the form for a former school's slip if the page has none.
 function earlierRecordsRows(ofChild, records) {
   const offer = (title, text, pressed) =>
     row([el("b", {}, title), soft(text)], pressed, {classes: "screen", picture: disc("school", true)});
   const former = ofChild.filter((slip) => slip.isFormer);
   const hasMoved = records.some(
-    ({record}) => record.state === "live" && /^(transfer|re_entry)$/.test(record.fields.entry_type)
+    ({record}) => isCurrent(record) && /^(transfer|re_entry)$/.test(record.fields.entry_type)
   );
-  if (!former.length && hasMoved && !slips[0].isFormer) {
+  const unasked = ofChild.filter((slip) => !slip.seen && (slip.isFormer || !mayContact(slip)));
+  if (!former.length && !unasked.length && hasMoved && !slips[0].isFormer) {
     const advice = t(
       "If you have a slip from a former organisation, or an earlier slip from this organisation, press here to add it."
     );
     return [offer(t("Records from earlier years"), advice, to(addSlip))];
   }
-  return former
-    .filter((slip) => !slip.seen)
-    .map((slip) =>
-      offer(t("Show the records from {school}", {school: schoolOf(slip)}), whyNotShown(slip), () => goToSlip(slip))
-    );
+  return unasked.map((slip) =>
+    offer(t("Show the records from {school}", {school: schoolOf(slip)}), whyNotShown(slip), () => goToSlip(slip))
+  );
 }
 
 function hasLeft({seen}) {
@@ -187,7 +188,7 @@ function afterLeavingText() {
 
 // The table is made when it is opened, because an old phone takes seconds for hundreds of marks.
 function foldedMarks(slip, marks, {isOpen, isNamed}) {
-  const live = marks.filter(({state}) => state === "live");
+  const live = marks.filter(isOpenMatter);
   const subjectHead = (subject, some) => [
     link(subject, to(subjectPage, slip, subject, some[0].period)),
     statesOfMarks(slip, some)
@@ -200,8 +201,13 @@ function foldedMarks(slip, marks, {isOpen, isNamed}) {
   return details;
 }
 
+// Earlier versions of a mark are history, unless a thief has withdrawn the mark.
+function isOpenMatter(mark) {
+  return isCurrent(mark) || (mark.is_end_suspect && hasFlag(mark, "withdrawn"));
+}
+
 function statesOfMarks(slip, marks) {
-  const live = marks.filter(({state}) => state === "live");
+  const live = marks.filter(isOpenMatter);
   return unique(flat((live.length ? live : marks).map((mark) => statesOf(slip, mark)))).map(stateNote);
 }
 
@@ -216,8 +222,10 @@ function keeperRow(slip, colourOf) {
   return row([title, soft(whyNotShown(slip))], () => goToSlip(slip), {picture: disc("school", true)});
 }
 
-function whyNotShown({isFormer, problem}) {
+function whyNotShown(slip) {
+  const {isFormer, problem} = slip;
   if (isFormer) return t("A former organisation. This page contacts it only if you press here.");
+  if (!mayContact(slip)) return t("This page contacts it only if you press here.");
   if (!problem) return t("Press here to open this slip.");
   if (problem.code === "waits") return t("Waiting for a response…");
   if (problem.code === "node.damaged") return t("Data on the server is damaged. Press here to try again.");
@@ -229,7 +237,7 @@ function whyNotShown({isFormer, problem}) {
 // Returns the page about one slip: its organisation, and the records that are neither marks nor achievements.
 function keeperPage(slip) {
   const {about, pupil, records} = slip.seen;
-  const others = records.filter((record) => !isMark(record) && !(isAchievement(record) && record.state === "live"));
+  const others = records.filter((record) => !isMark(record) && !(isAchievement(record) && isCurrent(record)));
   const ofKind = ([kind, some]) =>
     section(
       titleOf("kind", kind),

@@ -9,12 +9,13 @@
 /* global to -- navigation.js */
 /* global facts, grouped, heading, note, paragraphs, row, section, soft -- parts.js */
 /* global shareButton -- portfolio.js */
-/* global agencyTitle, columnOf, columnsOf, isAchievement, isExpired, isMark, levelText, organisationTitle,
+/* global agencyTitle, columnOf, columnsOf, isAchievement, isMark, levelText, organisationTitle,
    ownDetails, ownFields, ownValue, resultOf, soleAgencyText -- records.js */
 /* global childName, decides, schoolOf -- slips.js */
-/* global dispute, erasureStatus, hideOrErase -- wishes.js */
+/* global flagSentence, flagWord, hasFlag, isCurrent, may -- state.js */
+/* global dispute, erasurePlan, hideOrErase -- wishes.js */
 /* global capital, dayText, has, n, numberText, t, titleOf, translated, yearText -- words.js */
-/* exported askerText, kindsText, lineOf, recordPage, recordRow, stateNote, stateNotes, statesOf, subjectPage,
+/* exported askerText, flagText, kindsText, lineOf, recordPage, recordRow, stateNote, stateNotes, statesOf, subjectPage,
    valueOfMark, valueText, wrongFieldText */
 
 const LINES = ["title", "category", "result", "awarded_by", "document_no", "subject_title"];
@@ -24,7 +25,6 @@ const SUMMARY_FIELDS = (
   "wrong_field right scope date shown_on received_on from"
 ).split(" ");
 const SHORT_LABELS = {category: n("Category"), document_no: n("Document")};
-const STATES = {corrected: n("was corrected later"), withdrawn: n("was withdrawn")};
 
 function fieldTitle(name) {
   if (has(SHORT_LABELS, name)) return translated(SHORT_LABELS[name]);
@@ -78,15 +78,34 @@ function lineOf({kind, fields}) {
   return flat([texts, ownDetails({fields})]).join(" · ") || titleOf("kind", kind);
 }
 
+// Returns the words for a record's flags. A restriction holds for all records, so lists do not repeat it.
 function statesOf(slip, record) {
-  const {state, disputed, answered_on, is_hidden} = record;
-  const answer =
-    answered_on && t("disputed; the organisation replied on {day} that the record is correct", {day: dayText(answered_on)});
+  const words = record.flags.filter((flag) => flag !== "restricted").map((flag) => flagText(slip, record, flag));
+  return flat([words, record.is_end_suspect && t("the change is suspect")]);
+}
+
+// Returns a flag's word, with what has followed from it.
+function flagText(slip, record, flag) {
+  return flat([flagWord(flag), flagDetail(slip, record, flag)]).join("; ");
+}
+
+function flagDetail(slip, record, flag) {
+  if (flag === "hidden") return erasurePlan(slip, record);
+  const day = flag === "objected" && record.answered_on && dayText(record.answered_on);
+  return day && t("the organisation replied on {day} that the record is correct", {day});
+}
+
+// Explains each flag of a record, and what the family can do about a theft.
+function stateSentences(slip, record) {
+  const explained = (flag) => {
+    const detail = flagDetail(slip, record, flag);
+    return flagSentence(flag) + (detail ? " " + capital(flagText(slip, record, flag)) + "." : "");
+  };
+  const isInDoubt = record.is_end_suspect || (hasFlag(record, "suspect") && isCurrent(record));
   return flat([
-    has(STATES, state) && translated(STATES[state]),
-    state === "live" && isExpired(record, slip.seen.today) && t("has expired"),
-    disputed && (answer || t("disputed")),
-    is_hidden && erasureStatus(slip, record)
+    record.flags.map(explained),
+    record.is_end_suspect && t("That change is suspect, because it was signed with a key that has been reported stolen."),
+    isInDoubt && t("It may be false. Ask the office to check it.")
   ]);
 }
 
@@ -120,10 +139,9 @@ function subjectPage(slip, subject, period) {
 }
 
 function rightsRows(slip, record, mayShare) {
-  const stands = record.state === "live" && !record.asked_by && !record.is_hidden;
   const forWallet = [t("Save for a wallet (Open Badges)"), soft(t("The file names the organisation."))];
   return [
-    stands && !record.disputed && row(t("Something here is wrong"), to(dispute, slip, record)),
+    may(record, "object") && !record.asked_by && row(t("Something here is wrong"), to(dispute, slip, record)),
     row(t("Who may read this record, and under which law"), to(lawPage, slip, record)),
     mayShare && row(forWallet, () => saveAward(slip, record)),
     decides(slip) && row(t("Hide or erase records"), to(hideOrErase, slip))
@@ -141,7 +159,7 @@ function recordPage(slip, record) {
     .sort((one, other) => order.indexOf(one) - order.indexOf(other));
   const pairs = names.map((name) => [fieldTitle(name), valueText(name, fields[name], fields)]);
   const mayShare = mayShow(slip, record) && decides(slip);
-  const states = statesOf(slip, record).map(capital);
+  const states = stateSentences(slip, record);
   return {
     title: fields.title || title,
     cover: [
@@ -161,7 +179,7 @@ function recordPage(slip, record) {
         {class: "stack"},
         states.length > 0 && note("wait", paragraphs(states)),
         facts(pairs),
-        certification(slip, record)
+        certification(record)
       ),
       section(t("Your rights"), rightsRows(slip, record, mayShare))
     ],
@@ -169,10 +187,13 @@ function recordPage(slip, record) {
   };
 }
 
-function certification(slip, record) {
-  if (!record.by) return null;
+// Says who recorded it. The box is green only for a record that stands, and a thief's record is nobody's.
+function certification(record) {
+  if (!record.by || hasFlag(record, "suspect")) return null;
   const recorded = t("{who} recorded this on {day}.", {who: organisationTitle(record.by), day: dayText(record.on)});
-  if (!record.is_certified) return el("div", {class: "card pad"}, paragraphs(recorded, soleAgencyText()));
+  if (!record.is_certified || !may(record, "stand")) {
+    return el("div", {class: "card pad"}, paragraphs(recorded, soleAgencyText()));
+  }
   const why = t("It says that other agencies keep this record's fingerprint, so nobody can change it unnoticed.");
   return note("good", el("strong", {}, t("Certified, according to the server.")), " ", why, " ", recorded);
 }

@@ -4,6 +4,7 @@
 /* global el, flat -- elements.js */
 /* global agencies, ledgersTitles -- nodes.js */
 /* global disc, grouped, icon, paragraphs, row, soft, unique -- parts.js */
+/* global hasFlag, isCurrent, may -- state.js */
 /* global dayText, has, language, n, t, titleOf, translated -- words.js */
 /* exported achievementRow, agencyTitle, bySubject, colouring, columnHead, columnOf, columnsOf, columnTitle,
    isAchievement, isExpired, isMark, levelOf, levelText, markTable, markText, newestFirst, organisationKey,
@@ -134,11 +135,15 @@ function achievementRow(record, {colour, isFull, more, pressed}) {
   return row(content, pressed, {classes: "won " + colour, picture: disc(record.kind)});
 }
 
-function authorLine({by, is_certified}) {
-  const waits = !is_certified && !soleAgencyText();
-  const hidden = waits ? t("Not yet certified. Recorded by") : t("Recorded by");
+// Only a record that stands gets a symbol.
+function authorLine(record) {
+  const {by, is_certified} = record;
+  const stands = may(record, "stand");
+  const waits = stands && !is_certified && !soleAgencyText();
+  const author = hasFlag(record, "suspect") ? t("Signed in the name of") : t("Recorded by");
+  const hidden = waits ? t("Not yet certified. Recorded by") : author;
   const name = el("span", {}, el("span", {class: "unseen"}, hidden + " "), organisationTitle(by));
-  return el("p", {class: "by"}, is_certified && icon("shield"), waits && icon("clock"), name);
+  return el("p", {class: "by"}, stands && is_certified && icon("shield"), waits && icon("clock"), name);
 }
 
 // Returns what a page says once if no record can be certified; "" in a ledger of several agencies.
@@ -180,7 +185,7 @@ function markTable(marks, subjectHead) {
   const columns = columnsOf(marks);
   const head = (column) => el("th", {scope: "col", title: columnTitle(column)}, columnHead(column));
   const cell = (ofSubject, column) => {
-    const current = ofSubject.filter((mark) => columnOf(mark) === column && (mark.state || "live") === "live");
+    const current = ofSubject.filter((mark) => columnOf(mark) === column && isCurrent(mark));
     return el("td", {}, current.map(markText).join(" / "));
   };
   const line = ([subject, ofSubject]) =>

@@ -11,13 +11,14 @@
 /* global kindsText, valueText -- record_page.js */
 /* global agencyTitle -- records.js */
 /* global recordOf, schoolOf, sendWish, slipText -- slips.js */
+/* global hasFlag -- state.js */
 /* global capital, daysAfter, dayText, hourText, language, n, numberText, t, titleOf, translated -- words.js */
 /* exported isShowingForbidden, share, shareSummary, whoLooked, whoText */
 
 const UNNAMED = n("a recipient chosen by the holder of another slip");
 
 function isShowingForbidden({seen}) {
-  return seen.records.some(({fields, state}) => fields.scope === "showing" && state === "live");
+  return seen.records.some((record) => hasFlag(record, "restricted"));
 }
 
 function share(slip) {

@@ -7,10 +7,12 @@
 /* global flat -- elements.js */
 /* global presentStatus -- network.js */
 /* global PAGE_URL, agencyAt, ask, nodeAt, unlessRefused -- nodes.js */
+/* global withStates -- older_node.js */
 /* global Problem -- problem.js */
 /* global familyKey, numberOf, slipKey -- protocol.js */
 /* global organisationTitle, withAuthors -- records.js */
 /* global behindHash -- secrets.js */
+/* global isCurrent -- state.js */
 /* global numberText, t -- words.js */
 /* exported childName, decides, isAtKnownNode, loadRecords, loadWithDigits, namesIn, newSlip, once, openSlipsOf,
    recordOf, recordsOf, refresh, schoolOf, sendWish, slips, slipsIn, slipsOf, slipText, writeAddress */
@@ -19,11 +21,12 @@
 const slips = [];
 
 // `given` has `name` and `school` for display, and the family's statements: the number of the `child` on this page,
-// `isFormer` for a school that the child has left, and `hasSameDigits` as the first slip.
+// `isFormer` for a school that the child has left, and `hasSameDigits` as the first slip. `isChosen` says that
+// the family has asked for the slip since the page was loaded.
 async function newSlip(seed, url, given) {
   const printedKey = await slipKey(seed);
-  const statements = {name: "", school: "", child: 0, isFormer: false, hasSameDigits: false, usesManager: false};
-  const answers = {state: null, seen: null, problem: null, asked: "", drawn: "", key: null, digits: ""};
+  const statements = {name: "", school: "", child: 0, isFormer: false, hasSameDigits: false, usesManager: false, isChosen: false};
+  const answers = {state: null, seen: null, problem: null, asked: "", drawn: "", key: null, digits: "", disabling: []};
   return Object.assign(
     {seed, node: nodeAt(url), printedKey, number: await numberOf(printedKey)},
     statements,
@@ -80,7 +83,7 @@ function isAtKnownNode(slip) {
 // its names, "@" and the address of another node, "~" and the number of the child, "f" if former, "s" for the same digits.
 function writeAddress() {
   const written = slips.map(({seed, name, school, node, child, isFormer, hasSameDigits}) => {
-    const names = base64url(utf8(name + (isFormer ? "\n" + school : "")));
+    const names = base64url(utf8(name + (isFormer || node.url !== PAGE_URL ? "\n" + school : "")));
     const url = node.url === PAGE_URL ? "" : "@" + encodeURIComponent(node.url).replace(/~/g, "%7E");
     return hex(seed) + "+" + names + url + "~" + child + (isFormer ? "f" : "") + (hasSameDigits ? "s" : "");
   });
@@ -165,7 +168,7 @@ async function loadRecords(slip, details) {
   const seen = await ask(slip.node, slip.key, "see", Object.assign({short: 1}, details));
   seen.records = flat(seen.records.map(expandRecords));
   slip.isWhole = await isWholeAfterFork(slip.node, seen);
-  slip.seen = withAuthors(seen);
+  slip.seen = withStates(withAuthors(seen));
   Object.assign(slip, {asked: "", problem: null});
   if (slip.seen.pupil.left_on) slip.isFormer = true; // no answer ever clears this flag
   slip.school = schoolOf(slip);
@@ -217,7 +220,7 @@ function statesOfWishes({seen}, undone) {
     ({asked_by, record}) => asked_by === seen.key.slip || (undone && hex(record) === hex(undone))
   );
   return wishes
-    .map(({record, state}) => hex(record) + state)
+    .map((wish) => hex(wish.record) + isCurrent(wish))
     .sort()
     .join();
 }

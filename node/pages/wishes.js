@@ -9,11 +9,13 @@
 /* global choices, chosen, facts, field, grouped, heading, link, paragraphs, question, row, section, soft, typedIn,
    unique -- parts.js */
 /* global isPaused -- paused.js */
-/* global askerText, kindsText, lineOf, stateNote, stateNotes, valueOfMark, wrongFieldText -- record_page.js */
+/* global askerText, flagText, kindsText, lineOf, stateNote, stateNotes, statesOf, valueOfMark,
+   wrongFieldText -- record_page.js */
 /* global isAchievement, isMark, ownFields -- records.js */
 /* global decides, loadRecords, recordOf, schoolOf, sendWish, slips -- slips.js */
+/* global flagWord, hasFlag, isCurrent, may -- state.js */
 /* global capital, daysAfter, dayText, has, n, t, titleOf, translated, yearText -- words.js */
-/* exported agree, dispute, erasureStatus, hiddenBy, hideOrErase, undo, wishRows, wishText */
+/* exported agree, dispute, erasurePlan, hiddenBy, hideOrErase, undo, wishRows, wishText */
 
 const REASONS = ["wrong_fact", "wrong_child", "outdated", "unlawful"];
 const EVERYTHING = "everything";
@@ -135,7 +137,7 @@ function restrict(slip) {
 
 function erase(slip) {
   const {records, erasable} = slip.seen;
-  const live = records.filter((record) => record.state === "live" && !record.is_hidden);
+  const live = records.filter((record) => may(record, "read"));
   const kinds = erasable
     .filter((kind) => live.some((record) => record.kind === kind))
     .map((kind) => [kind, titleOf("kind", kind)]);
@@ -211,7 +213,7 @@ function coveredBy({seen}, {kinds, period}) {
 
 function erasureList(slip, request) {
   const covered = coveredBy(slip, request);
-  const mayAsk = (record) => record.state === "live" && !record.disputed && !record.is_hidden;
+  const mayAsk = (record) => may(record, "object");
   const listed = (record) =>
     row(
       [lineOf(record), soft(titleOf("kind", record.kind) + ", " + yearText(record.period)), stateNotes(slip, record)],
@@ -267,17 +269,17 @@ function askAgain(slip, wish) {
 
 // Returns a record that a request to erase hides, and that is not destroyed yet.
 function hiddenBy(slip, wish) {
-  return wish.kind === "request" && coveredBy(slip, wish.fields).find((record) => record.is_hidden);
+  return wish.kind === "request" && coveredBy(slip, wish.fields).find((record) => hasFlag(record, "hidden"));
 }
 
 // Returns when, or on what condition, a hidden record is destroyed. If there are two parents, both must agree.
-function erasureStatus(slip, hidden) {
-  if (hidden.destroyed_on) return t("hidden; will be destroyed on {day}", {day: dayText(hidden.destroyed_on)});
-  const own = slip.seen.records.filter((wish) => wish.state === "live" && wish.asked_by === slip.seen.key.slip);
+function erasurePlan(slip, hidden) {
+  if (hidden.destroyed_on) return t("will be destroyed on {day}", {day: dayText(hidden.destroyed_on)});
+  const own = slip.seen.records.filter((wish) => isCurrent(wish) && wish.asked_by === slip.seen.key.slip);
   if (own.some((wish) => wish.kind === "request" && wish.fields.kinds.includes(hidden.kind))) {
-    return t("hidden; will be destroyed when the other parent agrees");
+    return t("will be destroyed when the other parent agrees");
   }
-  return decides(slip) ? t("hidden; will be destroyed only if you agree") : t("hidden");
+  return decides(slip) && t("will be destroyed only if you agree");
 }
 
 // Undoing
@@ -292,7 +294,7 @@ function standingWishes(slip) {
   const {records, shares, today, waits} = slip.seen;
   if (waits) return records;
   const ended = shares.filter((share) => share.ended).map((share) => hex(share.record)); // their consents stay live
-  const stands = (wish) => wish.state === "live" && !wish.is_settled && !ended.includes(hex(wish.record));
+  const stands = (wish) => isCurrent(wish) && !wish.is_settled && !ended.includes(hex(wish.record));
   const isOpen = (wish) =>
     has(wish.fields, UNDONE_BY_FIELD[wish.kind]) && (!(wish.fields.deadline <= today) || hiddenBy(slip, wish));
   return records.filter((wish) => wish.asked_by && stands(wish) && isOpen(wish));
@@ -302,22 +304,22 @@ function standingWishes(slip) {
 // nothing about records that a former school withholds.
 function erasedRows(slip) {
   const {records, today, waits} = slip.seen;
-  const isDone = ({kind, state, fields, is_suspended}) =>
-    kind === "request" && state === "live" && !is_suspended && fields.deadline <= today && !coveredBy(slip, fields).length;
+  const isDone = ({kind, fields, is_suspended}) =>
+    kind === "request" && !is_suspended && fields.deadline <= today && !coveredBy(slip, fields).length;
   const doneRow = ({fields}) =>
     row([
       el("b", {}, t("Erased: {kinds}", {kinds: kindsText(fields.kinds)})),
       soft(flat([fields.period ? yearText(fields.period) : t("All years"), slips.length > 1 && schoolOf(slip)]).join(" · ")),
       paragraphs(t("These records have been destroyed, as the family asked on {day}.", {day: dayText(fields.received_on)}))
     ]);
-  const requests = grouped(waits ? [] : records.filter(isDone), ({fields}) => fields.kinds + fields.period);
+  const requests = grouped(waits ? [] : records.filter(isCurrent).filter(isDone), ({fields}) => fields.kinds + fields.period);
   return requests.map(([, [first]]) => doneRow(first)); // both parents may have asked for the same
 }
 
 function takenBackRows(slip) {
   const asked = slip.seen.records.filter(({fields, is_settled}) => is_settled && fields.reason_code === "unlawful");
   return unique(flat(asked.map(({fields}) => recordOf(slip, fields.target))))
-    .filter(({state}) => state === "withdrawn")
+    .filter((record) => hasFlag(record, "withdrawn") && !record.is_end_suspect)
     .map((record) => row([el("b", {}, t("Withdrawn by the organisation")), paragraphs(lineOf(record))]));
 }
 
@@ -329,15 +331,15 @@ function standingRows(slip) {
   return standingWishes(slip).map((wish) => {
     const hidden = hiddenBy(slip, wish);
     const state = wish.is_suspended
-      ? t("hidden; will not be destroyed unless you ask again")
-      : hidden && erasureStatus(slip, hidden);
+      ? flagWord("hidden") + "; " + t("will not be destroyed unless you ask again")
+      : hidden && flagText(slip, hidden, "hidden");
     const mayRepeat = wish.is_suspended && !slip.seen.waits && decides(slip);
     const links = [
       mayRepeat && link(t("Ask again"), to(askAgain, slip, wish)),
       (slip.seen.waits || wish.may_undo) && link(t("Undo"), to(undo, slip, wish))
     ];
     const whose = flat([capital(askerText(slip, wish.asked_by)), slips.length > 1 && schoolOf(slip)]).join(" · ");
-    const states = flat([state, isPaused(slip, "share", wish.record) && t("Paused")]).map(stateNote);
+    const states = flat([statesOf(slip, wish), state, isPaused(slip, "share", wish.record) && t("Paused")]).map(stateNote);
     return row([wishText(slip, wish), soft(whose), states, el("p", {class: "actions"}, links)]);
   });
 }

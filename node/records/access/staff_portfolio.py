@@ -12,11 +12,11 @@ from typing import Any
 
 from ledger.governance.authorization import Author
 from ledger.records.access import Reader
-from ledger.records.portfolio import Portfolio
+from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import Envelope
 from ledger.records.rights import is_kept_by, is_person
-from ledger.schema.record_types import is_withdrawal, is_written_by_staff
+from ledger.schema.record_types import is_written_by_staff
 from ledger.schema.vocabulary import PURPOSES, Scope
 from node.records.access.read import ACCESS, RecordAccess
 
@@ -53,7 +53,8 @@ def _readable(
     access: RecordAccess, portfolio: Portfolio, author: Author, scopes: Sequence[Scope]
 ) -> tuple[list[Record], Reader]:
     """Return the facts that any of ``scopes`` shows for any purpose, and the reader who sees most kinds."""
-    facts = _live_facts(portfolio)
+    kinds = {name for name, kind in portfolio.record_schema.kinds.items() if is_written_by_staff(kind)}
+    facts = [record for record in portfolio_records(portfolio).known.values() if record.kind in kinds]
     own = access.own_in(portfolio, author)
     records = dict[bytes, Record]()
     kinds_seen = dict[Reader, int]()
@@ -64,16 +65,6 @@ def _readable(
             records |= {record.hash: record for record in shown}
             kinds_seen[reader] = len({record.kind for record in shown})
     return list(records.values()), max(kinds_seen, key=lambda reader: kinds_seen[reader])
-
-
-def _live_facts(portfolio: Portfolio) -> list[Record]:
-    """Return the live records of the kinds that staff write, without withdrawals."""
-    kinds = {name for name, kind in portfolio.record_schema.kinds.items() if is_written_by_staff(kind)}
-    return [
-        record
-        for record in portfolio.live.values()
-        if record.kind in kinds and not is_withdrawal(record.fields)
-    ]
 
 
 def rows_of(access: RecordAccess, records: list[Record]) -> list[list[bytes]]:

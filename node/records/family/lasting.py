@@ -15,7 +15,7 @@ from ledger.log.leaf import Leaf
 from ledger.origin import Place
 from ledger.records.access import Anybody
 from ledger.records.naming import is_bound
-from ledger.records.portfolio import Portfolio
+from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import Envelope
 from ledger.records.retention import last_day
@@ -62,7 +62,7 @@ class LastingLinks:
     def _fault_of(self, record_hash: bytes, portfolio: Portfolio, audience: Anybody) -> LinkState | None:
         """Return why a record can have no link now, or None."""
         access = self.links.access
-        record = portfolio.live.get(record_hash)
+        record = portfolio_records(portfolio).known.get(record_hash)
         if record is None:
             return "withheld" if record_hash in portfolio.ended else "unknown"
         is_lasting = record.kind in access.contents.record_schema.lasting

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence, Set
 from typing import Any
 
-from ledger.records.portfolio import Portfolio, portfolio_records
+from ledger.origin import Place
+from ledger.records.portfolio import Portfolio, portfolio_records, record_identity
+from ledger.records.portfolio_states import PortfolioStates
 from ledger.records.record import Record
 from ledger.records.requests import envelope_of
 from ledger.records.school_terms import class_of_mark, is_later_term, term_days, terms_in
+from ledger.records.state import ENDED, RecordState
 from ledger.schema.record_types import ends_in, starts_in
-
-MARK_KIND = "subject_result"
+from node.records.access.refusal_notes import MARK_KIND, RefusalNotes
 
 
 def years_of_marks(records: Iterable[Record]) -> list[str]:
@@ -19,31 +21,76 @@ def years_of_marks(records: Iterable[Record]) -> list[str]:
     return sorted({record.period for record in records if record.kind == MARK_KIND}, reverse=True)
 
 
-def of_later_terms(marks: Iterable[Record], earlier: Iterable[Record]) -> list[Record]:
-    """Return those ``marks`` whose term comes after the term of every ``earlier`` mark."""
-    covered = set(map(_term_of, earlier))
-    return [mark for mark in marks if all(is_later_term(*_term_of(mark), *term) for term in covered)]
+class MarkCounts:
+    """Counts the marks that a school has given to a pupil.
+
+    A mark counts even if it is disputed, hidden or suspect, if a thief has withdrawn it, or if the node has
+    refused it during a request to erase. Only the results that are withheld after a leaving do not count.
+    """
+
+    def __init__(self, states: PortfolioStates, notes: RefusalNotes, erased: Set[str]) -> None:
+        """``erased`` are the `ErasureProofs.erased_years` of marks."""
+        portfolio = self._portfolio = states.portfolio
+        self._erased = erased
+        known = portfolio_records(portfolio).known.values()
+        recorded = [record for record in known if record.kind == MARK_KIND]
+        self.versions = [mark for mark in recorded if not states.of(mark, RecordState.AFTER_LEAVING)]
+        """The marks with their earlier versions."""
+        self._given = [mark for mark in self.versions if not states.of(mark, ENDED)]
+        if any(map(states.is_ended_by_thief, self.versions)):
+            self._given += _withdrawn_by_thief(states, self.versions)
+        asked = next((act for act in known if _is_about_marks(act)), None)
+        self._refused = notes.unrecorded_marks(asked.pseudonym, recorded) if asked else []
+
+    def year_values(
+        self, years: Sequence[str], earlier: Iterable[Record] | None = None, made_at: Place | None = None
+    ) -> list[dict[str, Any]]:
+        """Describe the school years of a link for its reader (PROTOCOL 10).
+
+        ``earlier`` are the marks from before the link, which was made when the log ended at ``made_at``.
+        Without them no mark counts as one of a later term.
+        """
+        refused = [mark for mark in self._refused if mark.period in years]
+        covered = {_term_of(mark) for mark in earlier or ()}
+        covered |= {(mark.period, mark.term) for mark in refused if made_at and mark.log_end <= made_at}
+
+        def is_later(period: str, term: str) -> bool:
+            return earlier is not None and all(is_later_term(period, term, *other) for other in covered)
+
+        unrecorded = [(mark.period, mark.term) for mark in refused if not is_later(mark.period, mark.term)]
+        terms = [*map(_term_of, self._given), *unrecorded]
+        gaps = {period for period, _ in unrecorded}
+        return [
+            {
+                "period": year,
+                "held": sum(period == year for period, _ in terms),
+                "later": sum(period == year and is_later(period, term) for period, term in terms),
+                "has_gaps": int(year in gaps or has_gaps(self._portfolio, year, self._erased)),
+            }
+            for year in years
+        ]
+
+
+def _withdrawn_by_thief(states: PortfolioStates, marks: Iterable[Record]) -> list[Record]:
+    """Return those ``marks`` whose fact a thief was the last to withdraw, and nobody has recorded again."""
+    portfolio = states.portfolio
+    last_endings = portfolio.ended_identities()
+    return [
+        mark
+        for mark in marks
+        if states.of(mark, RecordState.WITHDRAWN)
+        and states.is_ended_by_thief(mark)
+        and (fact := record_identity(portfolio.record_schema, mark)) not in portfolio.identities
+        and last_endings[fact].supersedes == mark.hash
+    ]
+
+
+def _is_about_marks(act: Record) -> bool:
+    return act.kind == "request" and MARK_KIND in act.fields.get("kinds", ())
 
 
 def _term_of(mark: Record) -> tuple[str, str]:
     return mark.period, mark.fields.get("term", "")
-
-
-def year_value(
-    portfolio: Portfolio, year: str, marks: Sequence[Record], later: Sequence[Record], erased: Set[str]
-) -> dict[str, Any]:
-    """Describe a school year for the reader of a link. ``marks`` are all marks that the school holds.
-
-    ``held`` is their number in this year, and ``later`` how many of those are of terms after the link.
-    ``has_gaps`` is 1 if the family forbade or erased marks of this year, so that the school may have given
-    more than it holds.
-    """
-    return {
-        "period": year,
-        "held": sum(mark.period == year for mark in marks),
-        "later": sum(mark.period == year for mark in later),
-        "has_gaps": int(has_gaps(portfolio, year, erased)),
-    }
 
 
 def levels_of(portfolio: Portfolio, records: Iterable[Record]) -> dict[str, dict[str, int]]:
@@ -88,7 +135,7 @@ def _leaves_gaps(wish: Record, undone_on: str, year: str) -> bool:
     fields = wish.fields
     if wish.kind == "restriction" and fields.get("scope") == "recording":
         return bool(fields["from"] <= f"{ends_in(year)}-08-31" and undone_on >= f"{starts_in(year)}-09-01")
-    if wish.kind == "request" and MARK_KIND in fields.get("kinds", ()):
+    if _is_about_marks(wish):
         return bool(fields.get("period", year) == year and undone_on > fields["deadline"])
     return False
 

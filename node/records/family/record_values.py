@@ -5,7 +5,8 @@ The log is read once for all records, because a portfolio has hundreds of marks 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
 from itertools import groupby
 from typing import Any
 
@@ -14,11 +15,13 @@ from ledger.days import day_number, day_of
 from ledger.governance.authorization import Author, judge_author
 from ledger.records import retention
 from ledger.records.access import is_open_to_all
-from ledger.records.portfolio import Portfolio, portfolio_records
+from ledger.records.portfolio import portfolio_records
+from ledger.records.portfolio_states import PortfolioStates
 from ledger.records.record import Record
 from ledger.records.requests import PAPER, envelope_of, second_of
 from ledger.records.rights import is_own
-from ledger.schema.record_types import applied_kind, is_withdrawal
+from ledger.records.state import RecordState, Use, names_of, obstacles
+from ledger.schema.record_types import applied_kind
 from node.own_log.sequencer import OwnEntry, Sequencer
 from node.records.access.read import RecordAccess
 
@@ -30,7 +33,7 @@ class RecordValues:
         self,
         access: RecordAccess,
         sequencer: Sequencer,
-        portfolio: Portfolio,
+        states: PortfolioStates,
         records: Sequence[Record],
         versions: Sequence[retention.SeenSchema],
     ) -> None:
@@ -38,7 +41,8 @@ class RecordValues:
         self._access = access
         self._sequencer = sequencer
         self._organisations = access.organisations
-        self._portfolio = portfolio
+        self._states = states
+        portfolio = self._portfolio = states.portfolio
         self._versions = versions
         pupil = records[0].pseudonym if records else None
         self._entries = access.logged_entries({record.hash for record in records}, pupil)
@@ -52,18 +56,16 @@ class RecordValues:
 
     def value_of(self, record: Record) -> dict[str, Any]:
         """Describe a record for the family's page: content, state, author, retention and legal basis."""
-        ended = self._portfolio.ended.get(record.hash)
-        if ended is None:
-            state = "live"
-        elif is_withdrawal(ended[1].fields):
-            state = "withdrawn"
-        else:
-            state = "corrected"
-        return self._shared_value(record) | {
+        state = self._states.of(record)
+        shared = self._shared_value(record)
+        return {
+            **shared,
+            **_state_value(state),
             "record": record.hash,
             "period": record.period,
             "fields": record.fields,
-            "state": state,
+            "is_certified": 0 if RecordState.SUSPECT in state else shared["is_certified"],
+            "is_end_suspect": int(self._states.is_ended_by_thief(record)),
             "replaces": record.supersedes or b"",
             "asked_by": portfolio_records(self._portfolio).asker_of(record) if record.request else "",
             "staff": self._staff_of(record),
@@ -129,6 +131,22 @@ class RecordValues:
             if record.kind in scope.kinds and is_own(scope, record):
                 return {"role": scope.role, "school": scope.unit}
         return {"role": author.key_role, "school": ""}
+
+
+@cache
+def _state_value(state: RecordState) -> Mapping[str, Any]:
+    """Return a state's flags and the uses that it allows, and the same as pages of release 0.7.0 read it.
+
+    Agencies upgrade one by one, and the page of one agency shows the records of another.
+    """
+    ended = state & (RecordState.WITHDRAWN | RecordState.CORRECTED)
+    return {
+        "flags": names_of(state),
+        "may": names_of(use for use in Use if not obstacles(state, use)),
+        "state": next(iter(names_of(ended)), "live"),
+        "disputed": int(RecordState.OBJECTED in state),
+        "is_hidden": int(RecordState.HIDDEN in state),
+    }
 
 
 def merge_alike(values: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:

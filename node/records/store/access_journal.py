@@ -15,7 +15,8 @@ history by asking again and again. If a refusal concerns no known child, the nod
 the hour.
 
 Three more kinds of data are here, encrypted in the same way: requests of staff that a colleague must still
-confirm, the hours in which each slip was used, and the reasons for erasures. They never enter the log.
+confirm, the hours in which each slip was used, and notes about pupils, such as the reasons for erasures.
+They never enter the log.
 """
 
 from __future__ import annotations
@@ -379,11 +380,18 @@ class AccessJournal:
         """Store durably why records of a pupil are destroyed. A reason that is already stored is skipped."""
         if reason not in self.erasure_reasons(pseudonym):
             with self._database.transaction():
-                self._reasons.add((pseudonym, reason), pupil=self._tag(pseudonym, "erasures"))
+                self.add_note(pseudonym, "erasures", reason)
 
     def erasure_reasons(self, pseudonym: bytes) -> list[bytes]:
-        rows = self._reasons.find("pupil = ? ORDER BY data_key", self._tag(pseudonym, "erasures"))
-        return [reason for (pupil, reason), _ in rows if pupil == pseudonym]
+        return self.notes(pseudonym, "erasures")
+
+    def add_note(self, pseudonym: bytes, topic: str, note: bytes) -> None:
+        """Store a note about a pupil. The notes of all topics share the table of the reasons for erasures."""
+        self._reasons.add((pseudonym, note), pupil=self._tag(pseudonym, topic))
+
+    def notes(self, pseudonym: bytes, topic: str) -> list[bytes]:
+        rows = self._reasons.find("pupil = ? ORDER BY data_key", self._tag(pseudonym, topic))
+        return [note for (pupil, note), _ in rows if pupil == pseudonym]
 
     def add_unconfirmed(self, request: Envelope, last_day: int) -> None:
         """Store a request that a colleague must confirm by ``last_day``."""
