@@ -84,13 +84,15 @@ async function storeReminder(slip, task) {
     return;
   }
   task.reminder = (await linkKey(secret)).publicKey;
+  slip.asked = "link"; // new digits have to find its note
   await settle(slip, task);
 }
 
 // Goes on with the reminders of a slip whose records have just been loaded.
 async function resumeDisabling(slip) {
   const isKnown = ({key}) => slip.disabling.some(({reminder}) => reminder && hex(reminder) === hex(key));
-  for (const {key, label, until, parts} of (await linksOf(slip)).filter((link) => isReminder(link) && !isKnown(link))) {
+  const empty = await linksOf(slip, slip.seen.links.filter(({records}) => !records.length));
+  for (const {key, label, until, parts} of empty.filter((link) => isReminder(link) && !isKnown(link))) {
     const task = {label, until, parts, reminder: key};
     slip.disabling.push(task);
     parts.forEach((part) => endUntilConfirmed(slip, task, part));

@@ -83,13 +83,13 @@ async function endAt(slip, secret) {
 }
 
 // Returns a slip's links that have not ended, each with `slip`, `partKeys` and its note: `label`, `secret` and `parts`.
-function linksOf(slip) {
+function linksOf(slip, links = slip.seen.links) {
   const opened = async (link) => {
     const [label, secret, parts = []] = link.by_school || link.is_part ? [] : await openPadded("note", slip.key, link.note);
     const partKeys = await Promise.all(parts.map(async ([, partSecret]) => hex((await linkKey(partSecret)).publicKey)));
     return Object.assign({slip, label, secret, parts, partKeys}, link);
   };
-  return Promise.all(slip.seen.links.map(opened));
+  return Promise.all(links.map(opened));
 }
 
 // Returns the links of the child that is shown. A part is listed only if its first link is not.

@@ -15,7 +15,7 @@
 /* global DIGITS, drawDigits, familyKey, luhn -- protocol.js */
 /* global isAtKnownNode, loadWithDigits, once, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
 /* global dayText, numberText, t -- words.js */
-/* exported askState, digitsFor, goToSlip, mayContact, newDigits, optionalNote, showChild, slipPage */
+/* exported askState, digitsFor, goToSlip, mayContact, newDigits, optionalNote, showChild, showSlip, slipPage */
 
 const OTHERS_MS = 2000; // how long the first page waits for the other slips' nodes before it is drawn without them
 
@@ -23,6 +23,13 @@ const OTHERS_MS = 2000; // how long the first page waits for the other slips' no
 async function goToSlip(slip) {
   goHome(() => slipPage(slip));
   await askState(slip);
+}
+
+// Adds a slip's records to the first page. If its digits are known, the family stays on that page, even if the node is silent.
+async function showSlip(slip) {
+  if (slip.isFormer || !digitsFor(slip)) return goToSlip(slip);
+  slip.isChosen = true;
+  return showChild(slip.child);
 }
 
 async function askState(slip) {

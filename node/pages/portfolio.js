@@ -10,7 +10,7 @@
 /* global visitLinks -- links.js */
 /* global rowForOneOf, shownChild, to -- navigation.js */
 /* global folded, news, notices -- news.js */
-/* global goToSlip, mayContact, newDigits, showChild -- opening.js */
+/* global goToSlip, mayContact, newDigits, showChild, showSlip -- opening.js */
 /* global button, disc, facts, grouped, heading, icon, link, paragraphs, row, section, soft, unique -- parts.js */
 /* global recordPage, recordRow, stateNote, stateNotes, statesOf, subjectPage -- record_page.js */
 /* global achievementRow, colouring, isAchievement, isMark, levelOf, markTable, newestFirst, soleAgencyText,
@@ -39,13 +39,14 @@ function home() {
       more: stateNotes(slip, record),
       pressed: to(recordPage, slip, record)
     });
+  const unasked = section("", ofChild.filter(isUnasked).map(offerToShow), "unasked");
   const shieldMeans = t("Certified, according to the server. Next to this symbol is who made the record.");
   const legend = el("p", {class: "soft after"}, icon("shield"), " ", shieldMeans);
   const latest = achievements.filter(({slip, record}) => !statesOf(slip, record).length).slice(0, LATEST_MAX);
   return {
     cover: portfolioCover(records, open),
     main: [
-      el("div", {class: "stack"}, folded(notices(ofChild), open.map(expiryNotice)), news(open)),
+      el("div", {class: "stack"}, folded(notices(ofChild), open.map(expiryNotice)), unasked, news(open)),
       section(t("Latest achievements"), latest.map(drawn), "latest"),
       achievements.some(({record}) => record.is_certified) && legend,
       soleAgencyText() && el("p", {class: "soft after"}, soleAgencyText()),
@@ -155,24 +156,33 @@ function yearByYear(records, achievements, drawn) {
   return content.length > 0 && [el("h2", {}, t("Year by year")), el("div", {class: "stack"}, content)];
 }
 
-// Offers each school that the page has not contacted, or the form for a former school's slip if the page has none.
+// Offers each former school whose records are not shown, or the form for its slip if the page has none.
 function earlierRecordsRows(ofChild, records) {
-  const offer = (title, text, pressed) =>
-    row([el("b", {}, title), soft(text)], pressed, {classes: "screen", picture: disc("school", true)});
   const former = ofChild.filter((slip) => slip.isFormer);
   const hasMoved = records.some(
     ({record}) => isCurrent(record) && /^(transfer|re_entry)$/.test(record.fields.entry_type)
   );
-  const unasked = ofChild.filter((slip) => !slip.seen && (slip.isFormer || !mayContact(slip)));
-  if (!former.length && !unasked.length && hasMoved && !slips[0].isFormer) {
+  if (!former.length && !ofChild.some(isUnasked) && hasMoved && !slips[0].isFormer) {
     const advice = t(
       "If you have a slip from a former organisation, or an earlier slip from this organisation, press here to add it."
     );
     return [offer(t("Records from earlier years"), advice, to(addSlip))];
   }
-  return unasked.map((slip) =>
-    offer(t("Show the records from {school}", {school: schoolOf(slip)}), whyNotShown(slip), () => goToSlip(slip))
-  );
+  return former.filter((slip) => !slip.seen).map(offerToShow);
+}
+
+// Returns whether a slip that is not known as a former school's waits for the family's press.
+function isUnasked(slip) {
+  return !slip.seen && !slip.isFormer && !mayContact(slip);
+}
+
+function offerToShow(slip) {
+  const why = slip.isFormer ? whyNotShown(slip) : t("This page contacts it only if you press here.");
+  return offer(t("Show the records from {school}", {school: schoolOf(slip)}), why, () => showSlip(slip));
+}
+
+function offer(title, text, pressed) {
+  return row([el("b", {}, title), soft(text)], pressed, {classes: "screen", picture: disc("school", true)});
 }
 
 function hasLeft({seen}) {
@@ -222,10 +232,8 @@ function keeperRow(slip, colourOf) {
   return row([title, soft(whyNotShown(slip))], () => goToSlip(slip), {picture: disc("school", true)});
 }
 
-function whyNotShown(slip) {
-  const {isFormer, problem} = slip;
+function whyNotShown({isFormer, problem}) {
   if (isFormer) return t("A former organisation. This page contacts it only if you press here.");
-  if (!mayContact(slip)) return t("This page contacts it only if you press here.");
   if (!problem) return t("Press here to open this slip.");
   if (problem.code === "waits") return t("Waiting for a response…");
   if (problem.code === "node.damaged") return t("Data on the server is damaged. Press here to try again.");

@@ -74,7 +74,16 @@ def open_portfolio(browser: Browser, portfolio: Mapping[str, str], name: str) ->
     browser.wait(lambda: browser.driver.find_elements("name", "digits"), "the field for the digits")
     browser.type("digits", portfolio["digits"])
     browser.press(browser.buttons[0], name)
+    show_others(browser)
     browser.wait(lambda: not browser.run("return slips.some((slip) => !slip.seen)"), "all nodes")
+
+
+def show_others(browser: Browser) -> None:
+    """Press each organisation that the first page has not contacted yet."""
+    browser.wait_idle()
+    while browser.texts(".unasked button"):
+        browser.one(".unasked button").click()
+        browser.wait_idle()
 
 
 def write_down(browser: Browser) -> str:

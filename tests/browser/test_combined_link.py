@@ -25,7 +25,15 @@ from tests.browser.county import (
     bookmark,
     running_county,
 )
-from tests.browser.family_steps import DIGITS_ASKED, LOOKED, begin, checked, type_digits, write_down
+from tests.browser.family_steps import (
+    DIGITS_ASKED,
+    LOOKED,
+    begin,
+    checked,
+    show_others,
+    type_digits,
+    write_down,
+)
 from tests.browser.firefox import open_firefox
 from tests.browser.printouts import printed, read_printout
 
@@ -50,6 +58,7 @@ def phone(browser: Browser) -> Browser:
 def enter(browser: Browser, first: CountySlip, *others: CountySlip) -> None:
     browser.open(bookmark(first, *others))
     type_digits(browser, DIGITS, first.name)
+    show_others(browser)
     browser.wait(lambda: "Waiting for" not in browser.text)
 
 
@@ -175,7 +184,7 @@ def test_three_slips_become_one_page_one_link_and_one_certificate(
 def test_a_link_is_sent_again_and_ended_everywhere_also_after_new_digits(
     phone: Browser, county: County
 ) -> None:
-    """The page names the part that it could not end."""
+    """The page names the part that it could not end, and repeats the request until that node is back."""
     school, club, music = (county.slip(agency) for agency in ("council", "sport", "music"))
     enter(phone, school, club, music)
     address = make_link(phone, "Grandma")
@@ -190,13 +199,53 @@ def test_a_link_is_sent_again_and_ended_everywhere_also_after_new_digits(
     assert phone.one(".address").text == address
     phone.press("Disable the link", "Disable this link?")
     with county.stopped("music"):
-        phone.press("Disable the link", "The link is disabled")
-    assert (
-        f"may still see the records at {TITLES['music']}" in phone.text and TITLES["sport"] not in phone.text
-    )
-    assert (len(club.ask("see")["links"]), len(music.ask("see")["links"])) == (0, 1)
+        phone.press("Disable the link", "The link is not fully disabled yet")
+        assert f"may still see the records at {MUSIC}" in phone.text and CLUB not in phone.text
+        assert phone.accessibility_faults() == [] and not club.ask("see")["links"]
+    phone.wait_heading("The link is disabled")
+    phone.wait(lambda: not any(slip.ask("see")["links"] for slip in (club, music)))
     assert checked(phone, address) == "No longer checkable"
     assert phone.complaints(but=["ERR_CONNECTION_REFUSED"]) == []
+
+
+def test_a_later_visit_finishes_disabling_a_link(phone: Browser, county: County) -> None:
+    """The link is disabled from a bookmark that lacks the other slip."""
+    school, music = county.slip("council"), county.slip("music")
+    enter(phone, school, music)
+    address = make_link(phone, "Grandma")
+    enter(phone, school)
+    phone.press("Your links and certificates", "Your links and certificates")
+    phone.press_row("Grandma", "Grandma")
+    phone.press("Disable the link", "Disable this link?")
+    phone.press("Disable the link", "The link is not fully disabled yet")
+    assert "it will go on at your next visit" in phone.text
+    assert checked(phone, address) == "No longer checkable" and music.ask("see")["links"]
+
+    phone.open(bookmark(school, music))
+    type_digits(phone, DIGITS, NAME)
+    assert "Grandma: people who opened it earlier may still see" in phone.text
+    phone.press(f"Open the slip of An organisation of {TITLES['music']}", NAME)
+    phone.wait(lambda: "Grandma" not in phone.text)
+    phone.wait(lambda: not any(slip.ask("see")["links"] for slip in (school, music)))
+
+
+def test_a_bookmark_from_before_a_move_contacts_another_node_only_after_a_press(
+    phone: Browser, county: County
+) -> None:
+    school, former, heard = county.slip("council"), county.slip("northmoor"), county.heard["northmoor"]
+    heard.clear()
+    phone.open(bookmark(school, former))
+    type_digits(phone, DIGITS, NAME)
+    make_link(phone, "without")
+    phone.press("‹ Portfolio", NAME)
+    assert heard == [] and "Star Reader" not in phone.text
+    phone.press_row(f"Show the records from An organisation of {TITLES['northmoor']}")
+    phone.wait_text("Star Reader")
+    phone.open(phone.run("return location.href"))
+    heard.clear()
+    type_digits(phone, DIGITS, NAME)
+    phone.wait_idle()
+    assert f"Show the records from {FORMER}" in phone.text and heard == []
 
 
 def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing_of_the_others(
@@ -204,6 +253,7 @@ def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing
 ) -> None:
     """The child has fled, so the former school has no record of the leaving."""
     school, former, heard = county.slip("council"), county.slip("northmoor"), county.heard["northmoor"]
+    heard.clear()
     enter(phone, school)
     phone.press("Add a slip", "Add a slip")
     phone.type("slip", former.address)
@@ -493,6 +543,8 @@ def test_no_printout_has_the_secret_of_a_slip(phone: Browser, county: County, tm
         firefox.run(f"digits.value = '{DIGITS}'; shown.click()")
         papers.append(read_printout(firefox.print()))
         firefox.run("document.forms[0].requestSubmit()")
+        firefox.wait_text("Show the records from")
+        firefox.run("document.querySelector('.unasked button').click()")
         firefox.wait_text("2nd place")
         papers.append(read_printout(firefox.print()))
         assert papers[-1].contains("/family") and papers[-1].contains(NAME), "Firefox has printed an address"

@@ -10,7 +10,7 @@ from ledger.sentence import Sentence
 from pledger.i18n import Language, in_language
 from tests.browser.chromium import Browser
 from tests.browser.county import DIGITS, NAME, TITLES, County, bookmark, running_county
-from tests.browser.family_steps import DIGITS_ASKED, checked, type_digits
+from tests.browser.family_steps import DIGITS_ASKED, checked, show_others, type_digits
 from tests.support.damaged_records import damage
 
 pytestmark = pytest.mark.slow
@@ -56,6 +56,7 @@ def test_damage_at_a_second_agency_is_not_called_silence(browser: Browser, count
     assert f"{TITLES['music']} cannot show its records now" in browser.one(".verdict.wait").text
     browser.open(bookmark(school, music))
     type_digits(browser, DIGITS, NAME)
+    show_others(browser)
     browser.wait_text("because data on the server is damaged")
     assert (
         "Data on the server is damaged. Press here" in browser.text and "did not answer" not in browser.text

@@ -9,7 +9,7 @@ import pytest
 
 from node.pages.page import SCRIPTS, text_of
 
-OF_PAGE_PY = {("page.py", "WORDS"), ("page.py", "TWEETNACL"), ("page.py", "RELAY_PAGE")}
+OF_PAGE_PY = {("page.py", name) for name in ("WORDS", "ALLOWED_DESPITE", "TWEETNACL", "RELAY_PAGE")}
 """The names that the node declares before the first script."""
 WITHOUT_SCREEN = ("problem.js", "bytes.js", "network.js", "keys.js", "protocol.js", "nodes.js", "secrets.js")
 """The cryptography and the protocol."""

@@ -8,12 +8,13 @@ from typing import Any
 import pytest
 
 from ledger.days import day_of
+from ledger.origin import Place
 from ledger.records.record import Record
 from tests.support.agencies import mark
 from tests.support.links import show
 from tests.support.memory_ledger import DAY, record
 from tests.support.saved_files import proven_in, save
-from tests.support.school import Parent, School, Staff
+from tests.support.school import OfficeStaff, Parent, School, Staff
 
 EXAM = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year", "issuer": "exams"}
 
@@ -129,3 +130,68 @@ def test_saved_files_name_no_later_club(border: Border, reason: str) -> None:
     assert win.owner_part.hex().encode() in first
     assert not any(hidden.owner_part.hex().encode() in second for hidden in (win, withdrawal))
     assert proven_at_first - proven_in(border.school, second) == {win.hash}
+
+
+def take_back(border: Border, leaving: Record, reason: str = "entered_in_error") -> None:
+    border.enter("transfer", "clerk", supersedes=leaving.hash, reason_code=reason)
+
+
+@pytest.mark.parametrize("is_dry_run", [True, False])
+@pytest.mark.parametrize("reason", ["entered_in_error", "misfiled"])
+def test_a_result_comes_back_when_its_club_sends_it_again_after_the_leaving_is_withdrawn(
+    border: Border, reason: str, is_dry_run: bool
+) -> None:
+    def send_again(result: Record) -> None:
+        school = border.school
+        again = record("sport_award", number=9, issuer="club", **result.fields)
+        if is_dry_run:
+            assert [verdict.word for verdict in school.person("coach").check(again)] == ["recorded"]
+        else:
+            assert not school.submit(school.agency.entry([again], by="coach", number=9))[0].is_success
+
+    leaving = border.leave(1)
+    final, other = border.win("County Final", 0), border.win("Other", 0)
+    send_again(other)
+    take_back(border, leaving, reason)
+    assert border.shown(final, other) == [], "one clerk uncovers nothing"
+    send_again(final)
+    assert border.shown(final, other) == [final]
+    border.leave(1)
+    assert border.shown(final) == [], "it is dated after this leaving"
+
+
+def test_a_withdrawn_leaving_hides_nothing_once_a_colleague_records_a_later_term(border: Border) -> None:
+    def give_mark(by: str, subject: str, term: str, year: str = "2026/2027") -> None:
+        border.enter("subject_result", by, period=year, school_year=year, subject_title=subject, term=term)
+
+    for name, role in (("teacher", "class_teacher"), ("laptop", "class_teacher"), ("feed", "feed")):
+        border.school.take(border.school.agency.grant(name, role=role))
+    leaving = border.leave(1)
+    win = border.win("County Final", 0)
+    give_mark("teacher", "latin", "q2")
+    take_back(border, leaving)
+    give_mark("clerk", "art", "q2")
+    give_mark("feed", "music", "q2")
+    give_mark("teacher", "history", "q4", "2025/2026")
+    give_mark("laptop", "french", "q2")
+    border.school.take(border.school.agency.revoke("laptop", suspect_from=Place(1, 0)))
+    assert border.shown(win) == []
+    give_mark("teacher", "physics", "q2")
+    assert border.shown(win) == [win]
+
+
+@pytest.mark.slow
+def test_an_erasure_tells_the_former_school_nothing_of_withheld_results(
+    border: Border, office: OfficeStaff
+) -> None:
+    def told() -> list[object]:
+        return [office.clerk.ask(name, pseudonyms=win.pseudonym) for name in ("erased", "erasures")]
+
+    border.leave(1)
+    win = border.win("Later", 0)
+    before = told()
+    assert "record" in border.parent.ask("erase", kinds=["sport_award"], period="")
+    assert told() == before == [{"erased": []}, {"proofs": []}]
+    office.later(hours=1)
+    office.later(days=8)
+    assert border.school.node.stores.bodies.state(win.hash) == "erased" and told() == before
