@@ -98,7 +98,7 @@ async function linksOfChild() {
     await Promise.all(
       slipsOf(shownChild)
         .filter((slip) => slip.seen)
-        .map(linksOf)
+        .map((slip) => linksOf(slip))
     )
   );
   const covered = flat(links.map(({partKeys}) => partKeys));

@@ -160,6 +160,15 @@ def test_a_result_comes_back_when_its_club_sends_it_again_after_the_leaving_is_w
     assert border.shown(final) == [], "it is dated after this leaving"
 
 
+def test_a_result_sent_again_during_a_second_leaving_stays_hidden(border: Border) -> None:
+    take_back(border, border.leave(2))
+    second = border.leave(1)
+    win = border.win("County Final", 0)
+    border.school.person("coach").check(record("sport_award", number=9, issuer="club", **win.fields))
+    take_back(border, second)
+    assert border.shown(win) == []
+
+
 def test_a_withdrawn_leaving_hides_nothing_once_a_colleague_records_a_later_term(border: Border) -> None:
     def give_mark(by: str, subject: str, term: str, year: str = "2026/2027") -> None:
         border.enter("subject_result", by, period=year, school_year=year, subject_title=subject, term=term)
