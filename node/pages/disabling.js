@@ -10,7 +10,7 @@
 /* global endAt, linksOf, linkTitle, sendLink -- links.js */
 /* global back, current, goHome, isUnsaved, redraw, sure, to, visited -- navigation.js */
 /* global ask -- nodes.js */
-/* global digitsFor, goToSlip, mayContact -- opening.js */
+/* global digitsFor, goToSlip -- opening.js */
 /* global button, buttons, heading, note, paragraphs -- parts.js */
 /* global home -- portfolio.js */
 /* global random -- protocol.js */
@@ -34,7 +34,7 @@ function slipOfPart([, , number]) {
 
 // Returns whether the page may ask a part's slip without a question to the family.
 function mayAsk(slip) {
-  return Boolean(slip && (slip.seen || (mayContact(slip) && digitsFor(slip))));
+  return Boolean(slip && (slip.seen || (slip.isChosen && digitsFor(slip))));
 }
 
 function elapsed(ms) {
@@ -141,7 +141,7 @@ function taskNotice({label, parts, reminder}) {
     const slip = slipOfPart(part);
     const agency = slip ? schoolOf(slip) : agencyTitle(part[0]);
     const isTried = mayAsk(slip);
-    const open = button(t("Open the slip of {agency}", {agency}), slip ? () => goToSlip(slip) : to(addSlip));
+    const open = button(t("Open that slip"), slip ? () => goToSlip(slip) : to(addSlip));
     return [
       paragraphs(
         t("{link}: people who opened it earlier may still see the records at {agency}.", {link: label, agency}),

@@ -15,7 +15,7 @@
 /* global DIGITS, drawDigits, familyKey, luhn -- protocol.js */
 /* global isAtKnownNode, loadWithDigits, once, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
 /* global dayText, numberText, t -- words.js */
-/* exported askState, digitsFor, goToSlip, mayContact, newDigits, optionalNote, showChild, showSlip, slipPage */
+/* exported askState, digitsFor, goToSlip, newDigits, optionalNote, showChild, showSlip, slipPage */
 
 const OTHERS_MS = 2000; // how long the first page waits for the other slips' nodes before it is drawn without them
 
@@ -63,16 +63,11 @@ async function enter(slip, digits) {
   await showChild(slip.child);
 }
 
-// Returns whether the page may send a slip's requests. A bookmark can be older than a move, and then does not know
-// that a school is a former one. So a node hears of a visit only after the family has pressed one of its slips.
-function mayContact(slip) {
-  return slip.isChosen || (!slip.isFormer && slips.some((other) => other.isChosen && other.node.url === slip.node.url));
-}
-
-// Shows a child's portfolio, with all slips that need no question. A former school is never among them.
+// Shows a child's portfolio, with the slips that the family has pressed. A bookmark can be older than a move, and
+// then does not know that a school is a former one. So no other slip is used.
 async function showChild(child) {
   setShownChild(child);
-  const others = slipsOf(child).filter((slip) => !slip.seen && !slip.isFormer && mayContact(slip) && digitsFor(slip));
+  const others = slipsOf(child).filter((slip) => !slip.seen && !slip.isFormer && slip.isChosen && digitsFor(slip));
   const answers = others.map(async (slip) => {
     slip.problem = new Problem("waits");
     try {
@@ -85,7 +80,7 @@ async function showChild(child) {
   });
   await Promise.race([Promise.all(answers), new Promise((resolve) => setTimeout(resolve, OTHERS_MS))]);
   const [first] = slipsOf(child);
-  if (slipsOf(child).some((slip) => slip.seen) || first.isFormer || first.problem || !mayContact(first)) goHome();
+  if (slipsOf(child).some((slip) => slip.seen) || first.isFormer || first.problem || !first.isChosen) goHome();
   else await goToSlip(first);
 }
 

@@ -10,13 +10,14 @@
 /* global visitLinks -- links.js */
 /* global rowForOneOf, shownChild, to -- navigation.js */
 /* global folded, news, notices -- news.js */
-/* global goToSlip, mayContact, newDigits, showChild, showSlip -- opening.js */
+/* global goToSlip, newDigits, showChild, showSlip -- opening.js */
 /* global button, disc, facts, grouped, heading, icon, link, paragraphs, row, section, soft, unique -- parts.js */
 /* global recordPage, recordRow, stateNote, stateNotes, statesOf, subjectPage -- record_page.js */
 /* global achievementRow, colouring, isAchievement, isMark, levelOf, markTable, newestFirst, soleAgencyText,
    studyYearText, whereabouts -- records.js */
 /* global share, whoLooked -- shares.js */
-/* global childName, decides, openSlipsOf, recordsOf, schoolOf, slips, slipsOf, slipText -- slips.js */
+/* global childName, decides, isAtKnownNode, openSlipsOf, recordsOf, schoolOf, slips, slipsOf,
+   slipText -- slips.js */
 /* global hasFlag, isCurrent -- state.js */
 /* global hideOrErase, wishRows -- wishes.js */
 /* global capital, dayText, numberText, t, titleOf, yearText -- words.js */
@@ -173,7 +174,7 @@ function earlierRecordsRows(ofChild, records) {
 
 // Returns whether a slip that is not known as a former school's waits for the family's press.
 function isUnasked(slip) {
-  return !slip.seen && !slip.isFormer && !mayContact(slip);
+  return !slip.seen && !slip.isFormer && !slip.isChosen;
 }
 
 function offerToShow(slip) {
@@ -270,8 +271,11 @@ function keeperPage(slip) {
   ];
 }
 
+// If a child has a single slip, a press on the child is a press on that slip.
 function childRow(child) {
-  return child !== shownChild && row(childName(child) || slipText(slipsOf(child)[0]), () => showChild(child));
+  const [first, second] = slipsOf(child);
+  const pressed = () => (second || first.seen || first.isFormer || !isAtKnownNode(first) ? showChild(child) : showSlip(first));
+  return child !== shownChild && row(childName(child) || slipText(first), pressed);
 }
 
 // Lists the family's rights. A view-only slip is offered only the actions that it may use.

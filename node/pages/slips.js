@@ -82,8 +82,8 @@ function isAtKnownNode(slip) {
 // Writes the slips behind the "#" of the page's address, which no browser sends to a node. A slip is its seed, "+" and
 // its names, "@" and the address of another node, "~" and the number of the child, "f" if former, "s" for the same digits.
 function writeAddress() {
-  const written = slips.map(({seed, name, school, node, child, isFormer, hasSameDigits}) => {
-    const names = base64url(utf8(name + (isFormer || node.url !== PAGE_URL ? "\n" + school : "")));
+  const written = slips.map(({seed, name, school, node, child, isFormer, hasSameDigits}, at) => {
+    const names = base64url(utf8(name + (isFormer || at > 0 ? "\n" + school : "")));
     const url = node.url === PAGE_URL ? "" : "@" + encodeURIComponent(node.url).replace(/~/g, "%7E");
     return hex(seed) + "+" + names + url + "~" + child + (isFormer ? "f" : "") + (hasSameDigits ? "s" : "");
   });

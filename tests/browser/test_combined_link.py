@@ -224,9 +224,18 @@ def test_a_later_visit_finishes_disabling_a_link(phone: Browser, county: County)
     phone.open(bookmark(school, music))
     type_digits(phone, DIGITS, NAME)
     assert "Grandma: people who opened it earlier may still see" in phone.text
-    phone.press(f"Open the slip of An organisation of {TITLES['music']}", NAME)
+    phone.press("Open that slip", NAME)
     phone.wait(lambda: "Grandma" not in phone.text)
     phone.wait(lambda: not any(slip.ask("see")["links"] for slip in (school, music)))
+
+
+def test_a_bookmark_uses_a_second_slip_of_the_same_node_only_after_a_press(
+    phone: Browser, county: County
+) -> None:
+    phone.open(bookmark(county.slip("council"), county.slip("council")))
+    type_digits(phone, DIGITS, NAME)
+    phone.wait_idle()
+    assert phone.run("return slips.map((slip) => Boolean(slip.key))") == [True, False]
 
 
 def test_a_bookmark_from_before_a_move_contacts_another_node_only_after_a_press(

@@ -115,8 +115,8 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
 
     mother.open()
     day = browser.run("return dayText(arguments[0])", now().date().isoformat())
-    answer = say("disputed; the organisation replied on {day} that the record is correct", day=day)
-    assert answer in browser.text
+    answer = say("the organisation replied on {day} that the record is correct", day=day)
+    assert f"{say('disputed')}; {answer}" in browser.text
 
     mother.press("Hide or erase records", "Hide or erase records")
     mother.press("Have records erased", "What is to be erased?")
@@ -126,10 +126,10 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     mother.press("Continue", "Erase these records?")
     mother.press("Erase", "The records are hidden")
     mother.press("Back", "Your records")
-    assert say("hidden; will be destroyed when the other parent agrees") in browser.text
+    assert f"{say('hidden')}; {say('will be destroyed when the other parent agrees')}" in browser.text
     father.open()
     mother.press("Agree", "Have these records erased?")
     mother.press("Agree", "You have agreed to the erasure")
     mother.press("Back", "Your records")
     on = browser.run("return dayText(daysAfter(arguments[0], 7))", now().date().isoformat())
-    assert say("hidden; will be destroyed on {day}", day=on) in browser.text
+    assert f"{say('hidden')}; {say('will be destroyed on {day}', day=on)}" in browser.text
