@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Set
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass, field
 from functools import cached_property
 
@@ -25,7 +25,7 @@ class PortfolioStates:
     """
 
     portfolio: Portfolio
-    today: str
+    day: str
     """The day (ISO) by which a record is `RecordState.EXPIRED`."""
     proven: Set[bytes]
     """Hashes of the records that a resent proof of erasure hides."""
@@ -78,27 +78,34 @@ class PortfolioStates:
         return self._hashes[flag]
 
     def _find(self, flag: RecordState) -> Iterable[bytes]:
-        portfolio = self.portfolio
-        held = portfolio_records(portfolio)
         match flag:
             case RecordState.MISFILED:
-                return held.misfiled()
+                return portfolio_records(self.portfolio).misfiled()
             case RecordState.WITHDRAWN:
-                endings = ((name, after) for name, (_, after) in portfolio.ended.items())
-                pairs = ((name, after.hash) for name, after in endings if is_withdrawal(after.fields))
-                return (name for pair in pairs for name in pair)
+                return self._withdrawn()
             case RecordState.CORRECTED:
-                return portfolio.ended.keys() - self._hashes_with(RecordState.WITHDRAWN)
+                return self.portfolio.ended.keys() - self._hashes_with(RecordState.WITHDRAWN)
             case RecordState.HIDDEN:
-                wishes = (portfolio.live[name] for name in portfolio.wishes)
-                acts = (act for act in wishes if act.kind == "request" and is_in_force(act, held))
-                return {record.hash for act in acts for record in held.to_erase(act)} | self.proven
+                return self._to_erase() | self.proven
             case RecordState.AFTER_LEAVING:
                 return self.after_leaving()
             case RecordState.SUSPECT:
                 return self.signed_by_thief(self.versions.values())
             case RecordState.OBJECTED:
-                return open_objections(portfolio)
+                return open_objections(self.portfolio)
             case RecordState.EXPIRED:
-                return (name for name, one in self.versions.items() if is_expired(one.fields, self.today))
+                return (name for name, one in self.versions.items() if is_expired(one.fields, self.day))
         return self.versions if flag in self.common else ()
+
+    def _withdrawn(self) -> Iterator[bytes]:
+        """Yield the hashes of the withdrawn records, and of their withdrawals."""
+        for name, (_, after) in self.portfolio.ended.items():
+            if is_withdrawal(after.fields):
+                yield from (name, after.hash)
+
+    def _to_erase(self) -> set[bytes]:
+        """Return the hashes of the records that the family's requests to erase cover."""
+        held = portfolio_records(self.portfolio)
+        wishes = (self.portfolio.live[name] for name in self.portfolio.wishes)
+        acts = (act for act in wishes if act.kind == "request" and is_in_force(act, held))
+        return {record.hash for act in acts for record in held.to_erase(act)}

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Sequence
 
 from ledger.errors import Violation
 from ledger.governance.authorization import Author
-from ledger.origin import Place
 from ledger.records.record import Record
 from ledger.records.rights import is_person
 from ledger.records.state import RecordState
@@ -39,11 +38,10 @@ def note_refusals(
     results = _withheld_in_error(access, author, repeated) if repeated else []
     if not (marks or results):
         return
-    state = access.sequencer.state
     notes = access.refusal_notes
     with access.database.transaction(is_visit=True):
         for pseudonym, of_pupil in marks.items():
-            notes.add_marks(pseudonym, of_pupil, Place(state.origin.era, state.size))
+            notes.add_marks(pseudonym, of_pupil, access.log_end)
         for result in results:
             notes.add_repeated(result)
 

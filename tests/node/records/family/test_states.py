@@ -68,7 +68,7 @@ def test_a_record_is_expired_after_its_last_day(school: School) -> None:
     )
     for today, state in (("2026-09-03", RecordState.LIVE), ("2026-09-04", RecordState.EXPIRED)):
         states = PortfolioStates(
-            portfolio=portfolio, today=today, proven=set(), after_leaving=set, signed_by_thief=lambda _: set()
+            portfolio=portfolio, day=today, proven=set(), after_leaving=set, signed_by_thief=lambda _: set()
         )
         assert states.of(licence) is state
 
