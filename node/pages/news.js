@@ -117,6 +117,7 @@ function wishesToErase(slip) {
   const agreed = flat(standing.filter((wish) => wish.asked_by === key.slip).map(({fields}) => fields.kinds));
   const waitsForUs = (wish) => {
     const hidden = hiddenBy(slip, wish);
+    if (hasFlag(wish, "suspect")) return false; // it waits for the office
     return hidden && !hidden.destroyed_on && !wish.fields.kinds.every((kind) => agreed.includes(kind));
   };
   return (decides(slip) ? standing.filter(waitsForUs) : []).map((wish) => {

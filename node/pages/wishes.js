@@ -275,10 +275,12 @@ function hiddenBy(slip, wish) {
 // Returns when, or on what condition, a hidden record is destroyed. If there are two parents, both must agree.
 function erasurePlan(slip, hidden) {
   if (hidden.destroyed_on) return t("will be destroyed on {day}", {day: dayText(hidden.destroyed_on)});
-  const own = slip.seen.records.filter((wish) => isCurrent(wish) && wish.asked_by === slip.seen.key.slip);
-  if (own.some((wish) => wish.kind === "request" && wish.fields.kinds.includes(hidden.kind))) {
-    return t("will be destroyed when the other parent agrees");
-  }
+  const requests = slip.seen.records.filter(
+    (wish) => wish.kind === "request" && isCurrent(wish) && wish.fields.kinds.includes(hidden.kind)
+  );
+  const sound = requests.filter((wish) => !hasFlag(wish, "suspect"));
+  if (sound.some(({asked_by}) => asked_by === slip.seen.key.slip)) return t("will be destroyed when the other parent agrees");
+  if (requests.length && !sound.length) return t("will not be destroyed until the office has checked the request");
   return decides(slip) && t("will be destroyed only if you agree");
 }
 

@@ -82,7 +82,7 @@ def test_a_lasting_link_tells_what_has_become_of_its_record(
     open_portfolio(browser, portfolio, ANA)
     picture("portfolio")
     browser.press_row("First aid", "First aid")
-    assert "Has expired" in browser.text
+    assert "This record has expired." in browser.text
 
     open_portfolio(browser, portfolio, ANA)
     begin(browser, "Download", "Save everything as a file?")
