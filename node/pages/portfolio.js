@@ -10,13 +10,15 @@
 /* global visitLinks -- links.js */
 /* global rowForOneOf, shownChild, to -- navigation.js */
 /* global folded, news, notices -- news.js */
-/* global goToSlip, newDigits, showChild -- opening.js */
+/* global goToSlip, newDigits, showChild, showSlip -- opening.js */
 /* global button, disc, facts, grouped, heading, icon, link, paragraphs, row, section, soft, unique -- parts.js */
 /* global recordPage, recordRow, stateNote, stateNotes, statesOf, subjectPage -- record_page.js */
 /* global achievementRow, colouring, isAchievement, isMark, levelOf, markTable, newestFirst, soleAgencyText,
    studyYearText, whereabouts -- records.js */
 /* global share, whoLooked -- shares.js */
-/* global childName, decides, openSlipsOf, recordsOf, schoolOf, slips, slipsOf, slipText -- slips.js */
+/* global childName, decides, isAtKnownNode, openSlipsOf, recordsOf, schoolOf, slips, slipsOf,
+   slipText -- slips.js */
+/* global hasFlag, isCurrent -- state.js */
 /* global hideOrErase, wishRows -- wishes.js */
 /* global capital, dayText, numberText, t, titleOf, yearText -- words.js */
 /* exported colouringOf, home, shareButton */
@@ -38,13 +40,14 @@ function home() {
       more: stateNotes(slip, record),
       pressed: to(recordPage, slip, record)
     });
+  const unasked = section("", ofChild.filter(isUnasked).map(offerToShow), "unasked");
   const shieldMeans = t("Certified, according to the server. Next to this symbol is who made the record.");
   const legend = el("p", {class: "soft after"}, icon("shield"), " ", shieldMeans);
   const latest = achievements.filter(({slip, record}) => !statesOf(slip, record).length).slice(0, LATEST_MAX);
   return {
     cover: portfolioCover(records, open),
     main: [
-      el("div", {class: "stack"}, folded(notices(ofChild), open.map(expiryNotice)), news(open)),
+      el("div", {class: "stack"}, folded(notices(ofChild), open.map(expiryNotice)), unasked, news(open)),
       section(t("Latest achievements"), latest.map(drawn), "latest"),
       achievements.some(({record}) => record.is_certified) && legend,
       soleAgencyText() && el("p", {class: "soft after"}, soleAgencyText()),
@@ -66,9 +69,10 @@ function home() {
 }
 
 // A correction that is dated after the leaving is withheld. The result then stays in its place, marked as corrected.
-function isNewestShown({seen}, {record, state}) {
-  const hasCorrection = () => seen.records.some(({replaces}) => hex(replaces) === hex(record));
-  return state === "live" || (state === "corrected" && !hasCorrection());
+// So does a result that a thief has withdrawn.
+function isNewestShown({seen}, record) {
+  const hasCorrection = () => seen.records.some(({replaces}) => hex(replaces) === hex(record.record));
+  return isCurrent(record) || ((hasFlag(record, "corrected") || record.is_end_suspect) && !hasCorrection());
 }
 
 function colouringOf(child) {
@@ -112,7 +116,7 @@ function shareButton(ticked) {
 // Returns the child's year of study in a school year, or 0 unless all its enrolments and marks agree.
 // An enrolment in summer does not count, because it may state the class of the next school year.
 function levelIn(records, period) {
-  const live = records.filter(({record}) => record.period === period && record.state === "live");
+  const live = records.filter(({record}) => record.period === period && isCurrent(record));
   const entered = live
     .filter(({record}) => record.kind === "enrolment" && record.fields.date < period.slice(-4) + "-06-01")
     .map(({record}) => record.fields.class_level);
@@ -155,23 +159,31 @@ function yearByYear(records, achievements, drawn) {
 
 // Offers each former school whose records are not shown, or the form for its slip if the page has none.
 function earlierRecordsRows(ofChild, records) {
-  const offer = (title, text, pressed) =>
-    row([el("b", {}, title), soft(text)], pressed, {classes: "screen", picture: disc("school", true)});
   const former = ofChild.filter((slip) => slip.isFormer);
   const hasMoved = records.some(
-    ({record}) => record.state === "live" && /^(transfer|re_entry)$/.test(record.fields.entry_type)
+    ({record}) => isCurrent(record) && /^(transfer|re_entry)$/.test(record.fields.entry_type)
   );
-  if (!former.length && hasMoved && !slips[0].isFormer) {
+  if (!former.length && !ofChild.some(isUnasked) && hasMoved && !slips[0].isFormer) {
     const advice = t(
       "If you have a slip from a former organisation, or an earlier slip from this organisation, press here to add it."
     );
     return [offer(t("Records from earlier years"), advice, to(addSlip))];
   }
-  return former
-    .filter((slip) => !slip.seen)
-    .map((slip) =>
-      offer(t("Show the records from {school}", {school: schoolOf(slip)}), whyNotShown(slip), () => goToSlip(slip))
-    );
+  return former.filter((slip) => !slip.seen).map(offerToShow);
+}
+
+// Returns whether a slip that is not known as a former school's waits for the family's press.
+function isUnasked(slip) {
+  return !slip.seen && !slip.isFormer && !slip.isChosen;
+}
+
+function offerToShow(slip) {
+  const why = slip.isFormer ? whyNotShown(slip) : t("This page contacts it only if you press here.");
+  return offer(t("Show the records from {school}", {school: schoolOf(slip)}), why, () => showSlip(slip));
+}
+
+function offer(title, text, pressed) {
+  return row([el("b", {}, title), soft(text)], pressed, {classes: "screen", picture: disc("school", true)});
 }
 
 function hasLeft({seen}) {
@@ -187,7 +199,7 @@ function afterLeavingText() {
 
 // The table is made when it is opened, because an old phone takes seconds for hundreds of marks.
 function foldedMarks(slip, marks, {isOpen, isNamed}) {
-  const live = marks.filter(({state}) => state === "live");
+  const live = marks.filter(isOpenMatter);
   const subjectHead = (subject, some) => [
     link(subject, to(subjectPage, slip, subject, some[0].period)),
     statesOfMarks(slip, some)
@@ -200,8 +212,13 @@ function foldedMarks(slip, marks, {isOpen, isNamed}) {
   return details;
 }
 
+// Earlier versions of a mark are history, unless a thief has withdrawn the mark.
+function isOpenMatter(mark) {
+  return isCurrent(mark) || (mark.is_end_suspect && hasFlag(mark, "withdrawn"));
+}
+
 function statesOfMarks(slip, marks) {
-  const live = marks.filter(({state}) => state === "live");
+  const live = marks.filter(isOpenMatter);
   return unique(flat((live.length ? live : marks).map((mark) => statesOf(slip, mark)))).map(stateNote);
 }
 
@@ -229,7 +246,7 @@ function whyNotShown({isFormer, problem}) {
 // Returns the page about one slip: its organisation, and the records that are neither marks nor achievements.
 function keeperPage(slip) {
   const {about, pupil, records} = slip.seen;
-  const others = records.filter((record) => !isMark(record) && !(isAchievement(record) && record.state === "live"));
+  const others = records.filter((record) => !isMark(record) && !(isAchievement(record) && isCurrent(record)));
   const ofKind = ([kind, some]) =>
     section(
       titleOf("kind", kind),
@@ -254,8 +271,11 @@ function keeperPage(slip) {
   ];
 }
 
+// If a child has a single slip, a press on the child is a press on that slip.
 function childRow(child) {
-  return child !== shownChild && row(childName(child) || slipText(slipsOf(child)[0]), () => showChild(child));
+  const [first, second] = slipsOf(child);
+  const pressed = () => (second || first.seen || first.isFormer || !isAtKnownNode(first) ? showChild(child) : showSlip(first));
+  return child !== shownChild && row(childName(child) || slipText(first), pressed);
 }
 
 // Lists the family's rights. A view-only slip is offered only the actions that it may use.
