@@ -1,11 +1,13 @@
 """Writes files that survive a power cut: each file has the old content or the new content, never a mixture.
 
-All files are written by this module. `create_file` never overwrites a file. `replace_file` replaces the
-content in a single step, and `write_stream` does the same for data that is too large for memory. Each
-function writes a new file beside the old file, syncs and renames the new file, and syncs the folder. The new
-file has a random name, so that nobody can prepare a link that leads the content elsewhere. If the process is
-killed before the rename, the new file stays (``.<32 digits>.new``). No program reads this file, and anybody
-may delete it.
+All files are written by this module. `create_file` never overwrites a file, so it writes the files that users
+name. `replace_file` replaces the content in a single step. `create_stream` and `write_stream` do the same for
+data that is too large for memory.
+
+Each function writes a new file beside the old file, syncs and renames the new file, and syncs the folder. The
+new file has a random name, so that nobody can prepare a link that leads the content elsewhere. If the process
+is killed before the rename, the new file stays (``.<32 digits>.new``). No program reads this file, and
+anybody may delete it.
 
 `staged` is the way to replace a last good copy: write the new files, open them again, then rename them.
 
@@ -19,6 +21,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import hashlib
+import itertools
 import os
 import re
 import shutil
@@ -100,7 +103,7 @@ def _mode_of(path: Path) -> int | None:
         raise
 
 
-def create_file(path: Path, data: bytes) -> None:
+def create_file(path: Path, data: bytes, *, mode: int = PRIVATE_MODE) -> None:
     """Write a new file, which is safe on disk on return.
 
     First an empty file is created, and then replaced by the complete file. A hard link would need only a
@@ -108,13 +111,33 @@ def create_file(path: Path, data: bytes) -> None:
     crash between the two steps an empty file is left, see `check_not_empty`.
     Raise `Conflict` if ``path`` exists, and `StoreError` if the disk fails.
     """
+    with create_stream(path, mode=mode) as stream:
+        stream.write(data)
+
+
+@contextlib.contextmanager
+def create_stream(path: Path, *, mode: int = PRIVATE_MODE) -> Iterator[BinaryIO]:
+    """Yield a stream for a new file, as `create_file` writes it. If the block raises, no file is left."""
     with disk_errors(path):
         reserve_name(path)
     try:
-        replace_file(path, data)
+        with write_stream(path, mode=mode) as stream:
+            yield stream
     except BaseException:
         system.remove(path)
         raise
+
+
+def check_free(path: Path) -> None:
+    """Raise `Conflict` if ``path`` exists, even as a link. Call this before the work for a new file."""
+    if os.path.lexists(path):
+        raise _name_in_use(path)
+
+
+def free_name(path: Path) -> Path:
+    """Return ``path``, or if that exists the first free name of ``NAME_2.EXT``, ``NAME_3.EXT`` and so on."""
+    numbered = (path.with_stem(f"{path.stem}_{number}") for number in itertools.count(2))
+    return next(name for name in itertools.chain([path], numbered) if not os.path.lexists(name))
 
 
 def check_not_empty(path: Path) -> None:
@@ -132,10 +155,12 @@ def reserve_name(path: Path) -> None:
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, PRIVATE_MODE), "wb") as file:
             system.give_to_owner(file.fileno(), path.parent)
     except FileExistsError:
-        check_not_empty(path)
-        raise Conflict(
-            "{path} already exists and will not be overwritten: choose another name", path
-        ) from None
+        raise _name_in_use(path) from None
+
+
+def _name_in_use(path: Path) -> Conflict:
+    check_not_empty(path)
+    return Conflict("{path} already exists and will not be overwritten: choose another name", path)
 
 
 def replace_file(path: Path, data: bytes, *, mode: int = PRIVATE_MODE) -> None:

@@ -12,6 +12,7 @@ import re
 import shlex
 import shutil
 from collections.abc import Callable, Iterator
+from itertools import pairwise
 from pathlib import Path
 
 import click
@@ -69,7 +70,7 @@ class Reader:
 
     def __init__(self, folder: Path, nodes: Nodes) -> None:
         self.folder, self.nodes, self.user = folder, nodes, NewUser(folder / "home")
-        made = self.user.init()
+        made = self.user.init("--school", "school-1")
         for path in ("media/stick", "media/apart", "backup"):
             (folder / path).mkdir(parents=True)
         shutil.copy(made["key_files"][0], folder / "media/stick/root.key")
@@ -115,7 +116,12 @@ class Reader:
             if example.startswith(start):
                 prepare(self)
         words = self.words(example)
-        if words[0] in ("init", "join"):  # in a script, so that no agency waits for the votes
+        for option, name in pairwise(words):
+            if option in ("-o", "--report") and (self.folder / name).is_file():  # of another example
+                (self.folder / name).unlink()
+        if words == ["init"]:
+            self.guest().run(*words, answers=["Wrenshire Council", "Oakfield School"])
+        elif words[0] in ("init", "join"):  # in a script, so that no agency waits for the votes
             self.guest().run(*words)
         elif words[:3] == ["append", "-", "<"]:
             award = {"pupil": "p1", "kind": "contest_award", "fields": {"title": "Go", "date": "2026-09-21"}}

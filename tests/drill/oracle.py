@@ -157,6 +157,7 @@ def _check_no_damage(region: Region) -> None:
 def _check_dossier(region: Region) -> None:
     auditor = region.members[-1]
     ledger = f"--ledger {region.world.ledger_id.hex()}"
+    (region.folder / "dossier.zip").unlink(missing_ok=True)
     exported = auditor.type(f"pledger export --from {auditor.web.url} {ledger} -o dossier.zip")
     assert exported.code == 0, "no dossier is exported"
     for server in region.machines:

@@ -255,7 +255,17 @@ class District:
         ask("roster", "draft", "--next", *changes, "--dir", self.others[0].directory, "-o", draft)
         votes = [self._new_path("vote") for _ in voters]
         for agency, vote in zip(voters, votes, strict=True):
-            say("agency", "sign", draft, "--dir", agency.directory, "-o", vote, *["--cut-off"] * cuts_off)
+            say(
+                "agency",
+                "sign",
+                "--yes",
+                draft,
+                "--dir",
+                agency.directory,
+                "-o",
+                vote,
+                *["--cut-off"] * cuts_off,
+            )
         for agency in (*self.others, self.own):
             say("agency", "post", draft, *votes, "--dir", agency.directory)
         version = json.loads(draft.read_bytes())["version"]

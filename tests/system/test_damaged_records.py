@@ -51,7 +51,7 @@ def leavers_awards(district: District, *titles: str) -> list[bytes]:
     leaver = colleague_of(district.clerk, "leaver")
     records = [award(leaver, title) for title in titles]
     exchange(leaver, district.clerk)
-    ask("staff", "revoke", leaver.key, "--dir", district.agency.directory)
+    ask("staff", "revoke", "--yes", leaver.key, "--dir", district.agency.directory)
     return records
 
 

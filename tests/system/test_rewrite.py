@@ -71,6 +71,7 @@ def problems(report: Mapping[str, Any]) -> set[tuple[str, str]]:
 
 def is_exported(agency: Agency, dossier: Path, policy: Path) -> bool:
     """Export a dossier, and return whether the witness has cosigned it to its end."""
+    dossier.unlink(missing_ok=True)
     say("export", "--from", agency.url, "-o", dossier)
     return not problems(verified(agency, dossier, "--witnesses", policy))
 
@@ -169,6 +170,7 @@ def test_cosignatures_outlast_witness_and_node_and_never_certify(tmp_path: Path,
     nodes.serve(district)
     wait_for(lambda: "no answer" in refusal(district), "the finding")
     accept(district, district.grant())
+    dossier.unlink(missing_ok=True)
     say("export", "--from", district.url, "-o", dossier)
     note = zipfile.Path(dossier, "log/district/1/checkpoint.witnessed").read_bytes()
     assert has_quorum(read_witnesses(policy), parse_note(note))

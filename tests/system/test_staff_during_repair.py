@@ -165,7 +165,7 @@ def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) 
         assert clerk.ask("prove", record["record"], "-o", proof)["certified"]
         checked = clerk.ask("verify", proof, *ledger, "--from", dossier, "--level", "certified")
         assert checked["verdict"] == "verified", checked
-        waited = clerk.ask("prove", "--receipt", entry, "-o", tmp_path / "waited", "--timeout", "1")
+        waited = clerk.ask("prove", "--receipt", entry, "-o", tmp_path / f"{entry}.waited", "--timeout", "1")
         assert waited["certified"]
 
 

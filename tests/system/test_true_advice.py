@@ -83,7 +83,7 @@ def test_the_clerk_is_told_of_an_accepted_entry_behind_the_end_of_the_log(
     at_rest(nodes)
     for name in ("centre", "exams", "sport"):
         here, signature = ("--dir", town.agencies[name].directory), tmp_path / f"{name}.sig"
-        say("agency", "sign", draft, *here, "-o", signature, "--cut-off")
+        say("agency", "sign", "--yes", draft, *here, "-o", signature, "--cut-off")
         ask("agency", "post", draft, signature, *here)
     wait_for(lambda: not town.district.status()["condition"]["is_member"], "the agency to leave")
     shown = clerk.ask("show", clerk.entries()[-1].entry_id.hex())["receipt"]

@@ -67,7 +67,7 @@ from node.directory.config import Config, is_url, load_config
 from node.directory.networks import closed_network
 from node.directory.rosters import load_rosters
 from node.service.file_inventory import ROOT_KEY_FILE
-from pledger.base.files import PUBLIC_MODE, is_present, replace_file
+from pledger.base.files import PUBLIC_MODE, create_file, free_name, is_present
 from pledger.base.system import as_typed
 from pledger.client.networks import is_on_loopback
 from pledger.errors import Usage
@@ -438,12 +438,13 @@ def _admit_agencies(
             admit_applicants.wait_for_roster(url, draft.version)
         output.show(ballot_value(ballot), *ballot_lines(ballot))
     else:
-        replace_file(voting.target, draft.raw, mode=PUBLIC_MODE)
+        create_file(voting.target, draft.raw, mode=PUBLIC_MODE)
         here = dir_words(config.directory)
-        post = as_typed(["pledger", "agency", "post", voting.target, "vote.sig"])
+        signed = free_name(Path("vote.sig"))
+        post = as_typed(["pledger", "agency", "post", voting.target, signed])
         output.show(
             {"draft": str(voting.target), "version": draft.version},
-            say("Next: {command}", sign_command(voting.target, "vote.sig", config.directory)),
+            say("Next: {command}", sign_command(voting.target, signed, config.directory)),
             say("Then: {command}", post + here),
         )
     if networks != list(config.networks):

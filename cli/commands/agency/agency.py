@@ -64,7 +64,7 @@ from node.directory.own_cards import note_own_cards
 from node.directory.rosters import load_rosters
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
 from pledger.base import system
-from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.base.files import PUBLIC_MODE, create_file, free_name
 from pledger.base.keyfile import (
     read_passphrase,
 )
@@ -250,13 +250,14 @@ def card(
         show_posted(config, posted)
         return
     assert target is not None
-    replace_file(target, draft, mode=PUBLIC_MODE)
+    create_file(target, draft, mode=PUBLIC_MODE)
+    signed = free_name(Path("card.entry"))
     output.show(
         {"draft": str(target), "number": following.number, "rotated": sorted(rotate)},
         f"drafted card {following.number} of {config.agency}: {target}",
         table,
         *([f"  restart the node now, so that it loads the new {ours} key"] if ours else []),
-        f"  next: {sign_command(target, 'card.entry', directory, following.registrar_keys)}",
+        f"  next: {sign_command(target, signed, directory, following.registrar_keys)}",
     )
 
 

@@ -30,7 +30,7 @@ from node.directory.rosters import load_rosters
 from node.directory.stored_passphrase import read_stored_passphrase
 from node.service.file_inventory import ROOT_KEY_FILE, SHEET_FILE
 from pledger.base import system
-from pledger.base.files import PUBLIC_MODE, is_file, is_present, replace_file
+from pledger.base.files import PUBLIC_MODE, create_file, is_file, is_present
 from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage
 from pledger.i18n import say, translated
@@ -96,13 +96,13 @@ def unlock_agency_root(
 
 def ask_root_key_file() -> Path | None:
     """Return the root key's file that a person names; None without a terminal, or without an answer."""
-    typed = output.ask_line(say("Path to the agency's root key file on its USB drive (Enter to skip)"))
+    typed = output.ask_optional(say("Path to the agency's root key file on its USB drive (Enter to skip)"))
     return Path(typed).expanduser() if typed else None
 
 
 def write_entry_file(target: Path, entry: Entry) -> None:
     """Write an entry that the root key signed to a file, to be carried to the node. It contains no secret."""
-    replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
+    create_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
 
 
 def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bool = False) -> str:
@@ -176,9 +176,9 @@ def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
         )
 
 
-def sign_command(draft: Path, signed: str, directory: Path, registrars: Sequence[bytes] = ()) -> str:
+def sign_command(draft: Path, signed: Path, directory: Path, registrars: Sequence[bytes] = ()) -> str:
     """Return the command that signs a draft. It names the registrars, and so refuses a changed draft."""
-    words = ["pledger", "agency", "sign", str(draft), "-o", signed]
+    words = ["pledger", "agency", "sign", str(draft), "-o", str(signed)]
     if not is_file(directory / ROOT_KEY_FILE):
         words += ["--root-key", "ROOT_KEY"]
     for key in registrars:

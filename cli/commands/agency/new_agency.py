@@ -42,12 +42,30 @@ class AgencyOptions:
 
 
 def ask_name(question: str, code: str | None, title: str | None, default: str) -> tuple[str, str]:
-    """Return the code and the title of an agency or a school. Ask for a missing title; derive the code."""
+    """Return the code and the title of an agency or a school. Either can stand in for the other.
+
+    A person is asked for a missing title, and for the code if the title has no usable letter.
+    """
     if title is None:
-        title = output.ask_line(question, code or default)
+        title = output.ask_line(question, code or default) if output.is_attended() else code
     if code is None:
-        code = id_from(title) or id_from(default)
+        code = id_from(title or "") or output.ask_line(say("Code in Latin letters"), id_from(default))
     return code, title or code
+
+
+def name_lacks(option: str, code: str | None, title: str | None, text: str) -> Iterator[Lack]:
+    """Yield what `ask_name` would ask for. ``option`` takes the code, and ``text`` explains the title."""
+    if code is None and title is None:
+        yield Lack([f"{option}-title", f"{option.removeprefix('--').upper()}_NAME"], text)
+    elif code is None and not id_from(title or ""):
+        text = say("a code in Latin letters, because none can be made from the name {title}", title)
+        yield Lack([option, f"{option.removeprefix('--').upper()}_CODE"], text)
+
+
+def agency_name_lacks(options: AgencyOptions) -> Iterator[Lack]:
+    """Yield the name of a new agency, unless the options have it."""
+    text = say("the name of the agency that runs the node; or give its code with --agency")
+    return name_lacks("--agency", options.agency, options.agency_title, text)
 
 
 def ask_school_details(
@@ -57,7 +75,7 @@ def ask_school_details(
     if title is None:
         title = output.ask_line(say("Name of the organisation")) or None
     if town is None:
-        town = output.ask_line(say("The organisation's town (Enter to skip)")) or None
+        town = output.ask_optional(say("The organisation's town (Enter to skip)"))
     if telephone is None:
         telephone = _ask_telephone()
     return title, town, telephone
@@ -65,7 +83,7 @@ def ask_school_details(
 
 def _ask_telephone() -> str | None:
     """Ask for a telephone number until it is valid; return None for an empty answer."""
-    while telephone := output.ask_line(
+    while telephone := output.ask_optional(
         say("The organisation's telephone number for families (Enter to skip)")
     ):
         try:

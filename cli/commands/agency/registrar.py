@@ -398,7 +398,7 @@ def revoke_command(
     """Revoke the staff KEY; its first 16 characters are enough. A revoked key can never get rights again.
 
     The key's earlier records stay valid, unless --since makes them suspect. That day begins at midnight in
-    this computer's time zone. The command asks for confirmation only in a terminal.
+    this computer's time zone.
     """
     from node.admin.staff import grants
 
@@ -450,11 +450,9 @@ def _start_of(day: datetime.date) -> datetime.datetime:
 
 
 def _confirm_revocation(*preview: Part, yes: bool) -> None:
-    """Show what is revoked, and ask in a terminal. A script is not held up: a thief may be signing now."""
-    if output.is_attended() and not yes:
-        check_wanted(say("Revoke this key permanently?"), *preview, yes=False)
-    else:
-        output.remark_parts(*preview)
+    """Show what is revoked, also with ``yes``, and ask for confirmation."""
+    output.remark_parts(*preview)
+    check_wanted(say("Revoke this key permanently?"), yes=yes)
 
 
 def _suspicion_lines(place: str, count: int) -> list[str]:

@@ -9,7 +9,7 @@ import click
 from cli.terminal import output
 from cli.terminal.options import FOLDER, command
 from cli.terminal.prompts import with_session
-from pledger.base.files import make_folder, replace_files
+from pledger.base.files import check_free, create_file, make_folder
 from pledger.i18n import say
 from pledger.workspace.families.proposals import COLUMNS, fetch_proposals
 from pledger.workspace.sync.session import Session
@@ -33,9 +33,13 @@ def proposals_command(session: Session, folder: Path) -> None:
         output.show(value, say("No proposal of a family is waiting for your key."))
         return
     path = folder / "proposals.csv"
-    photos = {folder / name: photo for name, photo in table.photos.items()}
+    files = {folder / name: photo for name, photo in table.photos.items()}
+    files[path] = format_csv([COLUMNS, *table.rows])
+    for target in files:
+        check_free(target)
     make_folder(folder, mode=0o700)
-    replace_files({**photos, path: format_csv([COLUMNS, *table.rows])})
+    for target, data in files.items():
+        create_file(target, data)
     lines = [
         say("Proposals saved in {path}: {number}", path=path, number=count),
         say("Record those that you accept, then delete the folder: erasures do not reach it."),

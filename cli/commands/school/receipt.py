@@ -20,7 +20,15 @@ from ledger.origin import parse_origin
 from ledger.sentence import Sentence
 from ledger.tlog.proof import parse_proof
 from pledger.audit.sources import HttpSource
-from pledger.base.files import PUBLIC_MODE, is_file, is_present, read_file, replace_file
+from pledger.base.files import (
+    PUBLIC_MODE,
+    check_free,
+    create_file,
+    is_file,
+    is_present,
+    read_file,
+    replace_file,
+)
 from pledger.base.system import as_typed
 from pledger.client.http_client import HttpClient
 from pledger.errors import Usage
@@ -43,7 +51,13 @@ NODES_WORD = Sentence(
 def save_receipt(
     entry: str, target: Path, *, timeout_s: float | None, url: str | None, ledger: str | None, home: Path
 ) -> None:
-    """Wait until enough agencies have cosigned an entry, and save the certified receipt."""
+    """Wait until enough agencies have cosigned an entry, and save the certified receipt.
+
+    ``target`` is a new file, or the receipt ``entry`` itself, which is then renewed.
+    """
+    is_renewal = is_present(target) and target.resolve() == Path(entry).resolve()
+    if not is_renewal:
+        check_free(target)
     trust, url, node = find_ledger(url, ledger, home)
     entry_id = _entry_id(entry, home)
     with HttpClient(url, node=node) as client:
@@ -55,7 +69,8 @@ def save_receipt(
             if place.is_certified or len(roster.agencies) == 1 or time.monotonic() >= end:
                 break
             time.sleep(min(POLL_S, max(0.0, end - time.monotonic())))
-    replace_file(target, place.receipt, mode=PUBLIC_MODE)
+    save = replace_file if is_renewal else create_file
+    save(target, place.receipt, mode=PUBLIC_MODE)
     if place.is_certified and is_present(home / DATABASE_FILE):
         note_certified(home)
     caveats = [*trusted.caveats(), NODES_WORD]

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import datetime
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from cli.commands.agency.agency_prompts import node_passphrase
-from cli.commands.agency.new_agency import ask_name
+from cli.commands.agency.new_agency import ask_name, name_lacks
+from cli.terminal.lacks import Lack
 from cli.terminal.options import now
-from cli.terminal.prompts import take_passphrase, warn_of_cloud
+from cli.terminal.prompts import lack_of_passphrase, take_passphrase, warn_of_cloud
 from ledger.schema.record_types import RecordSchema, has_classes
 from node.admin.membership.founding import (
     FIRST_ROLE,
@@ -34,6 +36,13 @@ class SchoolOptions:
     town: str | None = None
     telephone: str | None = None
     until: datetime.date | None = None
+
+
+def clerk_lacks(school: SchoolOptions, passphrase_file: Path | None) -> Iterator[Lack]:
+    """Yield the name of the clerk's organisation and the passphrase of the new key, unless they are given."""
+    text = say("the name of your organisation; or give its code with --school, or --no-school on a server")
+    yield from name_lacks("--school", school.code, school.title, text)
+    yield from lack_of_passphrase(passphrase_file, say("the new staff key in {home}", school.home))
 
 
 def plan_clerk(school: SchoolOptions, record_schema: RecordSchema) -> FirstClerk:

@@ -16,6 +16,7 @@ from pathlib import Path
 from cli.commands.agency.agency_prompts import lack_of_root_key, unlock_root_key
 from cli.commands.agency.new_agency import (
     AgencyOptions,
+    agency_name_lacks,
     check_same_agency,
     chosen_passphrases,
     key_lines,
@@ -134,8 +135,7 @@ def _request_lacks(
 ) -> Iterator[Lack]:
     if ledger is None:
         yield invitation_lack()
-    if options.agency is None and options.agency_title is None:
-        yield Lack(["--agency", "NAME"], say("the code of your agency, such as lyceum"))
+    yield from agency_name_lacks(options)
     own_url = options.url or free_loopback_url(options.directory)
     urls = [own_url, *(joining.node_urls(ledger) if ledger else ())]
     yield from network_lacks(own_url, urls, parse_networks(options.networks))

@@ -131,7 +131,7 @@ def test_agencies_join_and_restore_after_one_refusal_a_step(founder: NewUser, no
     invitation = founder.ask("invite")["invitation"]
     others = [without_passphrases(founder.home.with_name(name)) for name in ("sport", "centre")]
     joins = [
-        filled_in(user, "join", "--url", user.url, INVITATION=invitation, NAME=user.home.name)
+        filled_in(user, "join", "--url", user.url, INVITATION=invitation, AGENCY_NAME=user.home.name)
         for user in others
     ]
     codes = [user.ask(*join)["check_code"] for user, join in zip(others, joins, strict=True)]

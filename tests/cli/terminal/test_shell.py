@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import io
 import os
 import pty
 import re
@@ -12,6 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from cli.terminal import output
+from pledger.errors import Usage
 from tests import clock
 from tests.support.advised_options import all_commands
 from tests.support.memory_ledger import World
@@ -118,6 +121,41 @@ def test_questions_are_asked_in_one_place_and_each_has_a_flag() -> None:
     assert asked - ASKING == set(QUESTIONS)
     options = {name for made in all_commands().values() for param in made.params for name in param.opts}
     assert set(QUESTIONS.values()) <= options
+
+
+@pytest.mark.parametrize("asking", QUESTIONS)
+def test_without_a_terminal_no_question_gets_an_answer(asking: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Neither a pipe nor a default answers."""
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\ny\n"))
+    more = {"ask_passphrase": {"is_new": False}, "ask_choice": {"choices": {}}, "ask_line": {"default": "a"}}
+    with pytest.raises(Usage, match="there is no terminal"):
+        getattr(output, asking)("Sure?", **more.get(asking, {}))
+
+
+WITHOUT_A_TERMINAL = {
+    "agency/agency.py": "refuses without a new passphrase",
+    "agency/agency_prompts.py": "refuses the registrars that no option names",
+    "agency/new_agency.py": "takes the code that was typed for the title too",
+    "agency/repair_steps.py": "confirms no registrar",
+    "school/enrol.py": "refuses a namesake, and a class without a year",
+    "school/fields.py": "refuses a record that lacks a field",
+    "school/import_dialog.py": "takes no suggestion, and names the missing answers",
+    "start/demo.py": "opens no browser",
+    "start/init.py": "shows no plan to interrupt",
+    "start/join.py": "does not wait for the votes",
+}
+"""The commands that look for a terminal themselves, and what they do without one. None takes it for a yes."""
+
+
+def test_no_other_command_decides_what_a_missing_terminal_means() -> None:
+    looking = {
+        path.removeprefix("cli/commands/")
+        for path, tree in trees().items()
+        if path.startswith("cli/commands/")
+        for node in walk(tree)
+        if isinstance(node, ast.Call) and texts.called(node) in ("is_attended", "is_terminal", "isatty")
+    }
+    assert looking == WITHOUT_A_TERMINAL.keys()
 
 
 def is_question(node: ast.AST) -> bool:

@@ -190,6 +190,7 @@ def test_busy_nodes_verify_every_time_until_an_agency_falls_silent(
     with recording(district):
         for sources in ([district], [sport], [district, centre]):
             ask("verify", sources[0].url, *demand)
+            dossier.unlink(missing_ok=True)
             for target in (dossier, tmp_path / "folder"):
                 ask("export", *(f"--from={source.url}" for source in sources), "-o", target)
                 ask("verify", target, *demand)
@@ -197,6 +198,7 @@ def test_busy_nodes_verify_every_time_until_an_agency_falls_silent(
     silent.stop()
     accept(district, district.grant("late"))
     monkeypatch.setattr(snapshot, "WAIT_MAX_S", 0.5)
+    dossier.unlink()
     assert "centre" in ask("export", "--from", district.url, "-o", dossier)["uncertified"]["district"]
     for place in (dossier, district.url):
         assert [problem["code"] for problem in ask("verify", place, *demand, code=3)["problems"]] == [

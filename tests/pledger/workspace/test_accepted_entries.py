@@ -79,7 +79,7 @@ def test_a_lost_answer_before_a_new_era_blocks_no_outbox(alone: Town) -> None:
     clerk = clerk_in(alone)
     with changing_answers(lose):
         award(clerk, 1, code=5)
-        say("staff", "revoke", "ab" * 32, "--dir", alone.district.directory, code=5)
+        say("staff", "revoke", "--yes", "ab" * 32, "--dir", alone.district.directory, code=5)
     open_era(alone)
     assert clerk.ask("outbox", "send")["recorded"] == 1
     assert clerk.ask("show", clerk.entries()[-1].entry_id.hex())["receipt"]["origin"] == "test/district/1"

@@ -42,6 +42,7 @@ def district(tmp_path: Path) -> Agency:
 
 def drafted(agency: Agency, *options: object) -> Path:
     draft = agency.directory / "card.draft"
+    draft.unlink(missing_ok=True)
     ask("agency", "card", *options, "--dir", agency.directory, "-o", draft)
     return draft
 
@@ -52,6 +53,7 @@ def signed(agency: Agency, draft: Path) -> Path:
     stick.mkdir(exist_ok=True)
     shutil.copy(agency.directory / "keys" / "root.key", stick)
     entry = stick / "card.entry"
+    entry.unlink(missing_ok=True)
     with attended("y\n"):
         say("agency", "sign", draft, "--root-key", stick / "root.key", "-o", entry, answer="y\n")
     return entry
@@ -145,9 +147,18 @@ def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, n
     accept(district, district.grant())
     accept(district, district.enrol("anna"))
     clerk = key("district clerk").public_key.hex()
-    foreign = ("staff", "revoke", clerk, "--suspect-from", "sport/1/2", "--dir", district.directory)
+    foreign = ("staff", "revoke", "--yes", clerk, "--suspect-from", "sport/1/2", "--dir", district.directory)
     assert "a place in the log of district" in say(*foreign, code=2)
-    revoke = ("staff", "revoke", clerk, "--suspect-from", "district/1/2", "--dir", district.directory)
+    revoke = (
+        "staff",
+        "revoke",
+        "--yes",
+        clerk,
+        "--suspect-from",
+        "district/1/2",
+        "--dir",
+        district.directory,
+    )
     assert ask(*revoke) == ask(*revoke), "typed again, as after a kill"
     refused = answer_to(district, district.enrol("vera"))
     assert isinstance(refused, ProblemDocument) and refused.code == "author.revoked"
@@ -161,7 +172,7 @@ def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agen
     node = nodes.serve(district)
     accept(district, district.grant())
     node.stop()
-    revoke = ("staff", "revoke", key("district clerk").public_key.hex(), "--dir", district.directory)
+    revoke = ("staff", "revoke", "--yes", key("district clerk").public_key.hex(), "--dir", district.directory)
     say(*revoke, code=5)
     nodes.serve(district)
     ask(*revoke)

@@ -77,7 +77,15 @@ def arrival(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> Ar
     say("roster", "draft", "--next", renewed, *cut, "-o", "next.json", "--dir", sport.directory)
     for name in ("centre", "sport"):
         say(
-            "agency", "sign", "next.json", "--cut-off", "-o", f"{name}.sig", "--dir", agencies[name].directory
+            "agency",
+            "sign",
+            "--yes",
+            "next.json",
+            "--cut-off",
+            "-o",
+            f"{name}.sig",
+            "--dir",
+            agencies[name].directory,
         )
     size = sport.status()["size"]
     served["sport"].stop()
@@ -101,7 +109,7 @@ def arrival(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> Ar
     [
         ("agency post next.json centre.sig sport.sig", "Version 2 of the roster is in force"),
         pytest.param(
-            "agency sign next.json --cut-off -o again.sig",
+            "agency sign next.json --yes --cut-off -o again.sig",
             "signed version 2 for sport",
             marks=pytest.mark.long,
         ),

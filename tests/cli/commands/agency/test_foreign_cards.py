@@ -124,7 +124,17 @@ class Theft:
         )
         votes = {name: self.base / f"{name}.sig" for name in ("centre", "sport")}
         for name, vote in votes.items():
-            say("agency", "sign", draft, "--cut-off", "--dir", self.agencies[name].directory, "-o", vote)
+            say(
+                "agency",
+                "sign",
+                "--yes",
+                draft,
+                "--cut-off",
+                "--dir",
+                self.agencies[name].directory,
+                "-o",
+                vote,
+            )
         say("agency", "post", draft, *votes.values(), "--dir", sport.directory)
         wait_for((self.agencies["centre"].directory / "roster" / "2.json").exists, "the roster to spread")
         return "--root-key", self.base / "new.key"

@@ -48,7 +48,7 @@ def _found(base: Path) -> Agency:
         write_secret(agency.directory / "keys" / f"{name}.key", f"{agency.name} {name}", name)
     draft, own, others = base / "roster.json", base / "own.sig", base / "others.sig"
     ask("roster", "draft", *(public(name, base) for name in SHORTEST), "-o", draft)
-    ask("agency", "sign", draft, "--dir", agency.directory, "-o", own)
+    ask("agency", "sign", "--yes", draft, "--dir", agency.directory, "-o", own)
     others.write_bytes(world.sign_roster(world.roster, SHORTEST[1:]))
     peers = (f"--peer={name}=https://node.{name}.example:8700" for name in SHORTEST[1:])
     ask("agency", "post", draft, own, others, *peers, "--dir", agency.directory)

@@ -95,7 +95,7 @@ def fetched_by_commands(agency: Agency, folder: Path) -> dict[str, tuple[int, in
             "list by staff": ("staff", "list", "--home", home),
             "renew": ("staff", "renew", *until, *there),
             "grant": ("staff", "grant", other, *granting, *there),
-            "revoke": ("staff", "revoke", other, *there),
+            "revoke": ("staff", "revoke", "--yes", other, *there),
             "log": ("log", "--last", 3, "--ledger", agency.invitation),
             "show by place": ("show", "district/1/50", "--ledger", agency.invitation),
             "show by id": ("show", entry_id[:16], "--ledger", agency.invitation),
@@ -154,7 +154,7 @@ def test_join_finds_a_grant_and_a_revocation(tmp_path: Path, nodes: Nodes) -> No
     assert not join(agency, home)["is_admitted"]
     own = admitted(agency, home)
     assert join(agency, home)["is_admitted"]
-    ask("staff", "revoke", own, "--dir", agency.directory)
+    ask("staff", "revoke", "--yes", own, "--dir", agency.directory)
     wait_published(agency)
     say("join", "--home", home, code=4)
 

@@ -43,12 +43,14 @@ def old_agency(folder: Path, record_schema: dict[str, Any]) -> Agency:
 
 def draft(agency: Agency, *words: object, code: int = 0) -> str:
     target = agency.directory.parent / "next.json"
+    target.unlink(missing_ok=True)
     return say("roster", "draft", "--next", *words, "-o", target, "--dir", agency.directory, code=code)
 
 
 def vote(agency: Agency, draft_file: Path) -> None:
     signature = draft_file.with_suffix(".sig")
-    say("agency", "sign", draft_file, "-o", signature, "--dir", agency.directory)
+    signature.unlink(missing_ok=True)
+    say("agency", "sign", "--yes", draft_file, "-o", signature, "--dir", agency.directory)
     say("agency", "post", draft_file, signature, "--dir", agency.directory)
 
 
@@ -86,7 +88,16 @@ def test_a_schema_in_json_is_completed_and_nobody_signs_one_that_was_edited_afte
     readable = roster["record_schema"]["kinds"]["access"]["schema"]["properties"]["kinds"]["items"]["enum"]
     readable.remove("chess")
     (tmp_path / "next.json").write_text(json.dumps(roster))
-    sign = ("agency", "sign", tmp_path / "next.json", "-o", tmp_path / "next.sig", "--dir", agency.directory)
+    sign = (
+        "agency",
+        "sign",
+        "--yes",
+        tmp_path / "next.json",
+        "-o",
+        tmp_path / "next.sig",
+        "--dir",
+        agency.directory,
+    )
     assert "incomplete" in say(*sign, code=2) and not (tmp_path / "next.sig").exists()
 
 

@@ -52,7 +52,7 @@ def test_each_step_prints_the_next_and_refuses_foreign_options(district: Agency,
         words = advised(said, step)
         for option in map(shlex.split, options):
             assert f"{option[0]} cannot be used" in say(*words, *option, code=2)
-        said = say(*words)
+        said = say(*words, *(["--yes"] if kind == "roster" else []))
     assert outcome in said
 
 
@@ -63,7 +63,7 @@ def test_a_vote_may_come_after_the_roster_is_in_force(
     made = founded(tmp_path, ("district", "sport"))
     say(*DRAFTS["roster"][0].split(), "--dir", "sport", "-o", "draft")
     for name in made:
-        say("agency", "sign", "draft", "--dir", name, "-o", f"{name}.sig")
+        say("agency", "sign", "--yes", "draft", "--dir", name, "-o", f"{name}.sig")
     post = ("agency", "post", "--dir", "sport", "draft", "sport.sig")
     assert {"ledger_id", "origin", "votes"} <= ask(*post, "district.sig").keys()
     assert ask(*post)["is_in_force"]

@@ -55,7 +55,9 @@ def test_both_are_warned_until_the_registrar_renews(registrar: Registrar, new_cl
     assert is_notified() and not is_notified()
     registrar.grant(new_clerk, in_days(20))
     assert is_notified() and not is_notified()
-    assert "rights expire" in say("staff", "revoke", key("gone").public_key.hex(), "--dir", directory)
+    assert "rights expire" in say(
+        "staff", "revoke", "--yes", key("gone").public_key.hex(), "--dir", directory
+    )
     with unlocked_office(new_clerk.home) as office:
         assert warnings() == [True] * 3
         assert len(registrar.staff("renew", "--until", in_days(40), "--yes")["renewed"]) == 1
@@ -70,7 +72,7 @@ def test_a_renewal_keeps_to_its_school_and_skips_revoked_keys(
     stranger = clerk_of(agency, tmp_path / "stranger", "stranger", unit="school-2")
     for member in (teacher, gone, stranger):
         registrar.grant(member, in_days(-1), "subject_teacher", "subject_result")
-    registrar.staff("revoke", gone.key)
+    registrar.staff("revoke", "--yes", gone.key)
     answer = registrar.staff("renew", "--school", "school-1", "--until", in_days(365), "--yes")
     assert [(row["key"], row["kinds"]) for row in answer["renewed"]] == [(teacher.key, ["subject_result"])]
     for listed in (registrar.staff("list"), teacher.ask("staff", "list")):

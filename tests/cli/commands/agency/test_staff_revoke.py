@@ -67,19 +67,26 @@ def test_the_registrar_sees_what_she_revokes_and_may_say_no(district: Agency) ->
 
 
 @pytest.mark.parametrize("has_database", [True, False])
-def test_a_script_is_told_what_becomes_suspect(district: Agency, tmp_path: Path, has_database: bool) -> None:
+def test_a_script_sees_what_is_suspect_and_needs_yes(
+    district: Agency, tmp_path: Path, has_database: bool
+) -> None:
     folder = district.directory
     if not has_database:
         folder = shutil.copytree(folder, tmp_path / "copy", ignore=shutil.ignore_patterns("data"))
     words = ("staff", "revoke", CLERK[:16], "--since", THEFT, "--dir", folder)
-    assert "from district/1/5 on: 2" in say(*words)
+    refusal = say(*words, code=2)
+    assert "from district/1/5 on: 2" in refusal and "again with --yes" in refusal
+    assert listed(district)[CLERK]["revoked_at"] is None
+    assert "from district/1/5 on: 2" in say(*words, "--yes")
 
 
 def test_the_day_begins_at_local_midnight(district: Agency, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
         patch.setenv("TZ", "IST-5:30")
         time.tzset()
-        said = say("staff", "revoke", CLERK[:16], "--since", THEFT, "--dir", district.directory, code=None)
+        said = say(
+            "staff", "revoke", "--yes", CLERK[:16], "--since", THEFT, "--dir", district.directory, code=None
+        )
     time.tzset()
     assert f"began at {day_of(DAY - 1)} 18:00 UTC" in said and "from district/1/4 on: 3" in said
 

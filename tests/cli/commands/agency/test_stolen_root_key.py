@@ -71,7 +71,7 @@ class Theft:
 
     def sign(self, voter: str, code: int | None = 0) -> str:
         places = ("--dir", self.agencies[voter].directory, "-o", self.folder / f"{voter}.sig")
-        return say("agency", "sign", self.folder / "next.json", *places, "--cut-off", code=code)
+        return say("agency", "sign", "--yes", self.folder / "next.json", *places, "--cut-off", code=code)
 
     def vote(self, *options: str) -> None:
         self.draft(*options)
@@ -166,7 +166,7 @@ def test_staff_keep_their_rights_when_the_thief_has_removed_their_registrar(thef
     say(*theft.repair, "--yes", "--drop-other-registrars")
     theft.check_healed()
     accept(owner, owner.enrol("x", by="teacher"))
-    say("staff", "revoke", key("district teacher").public_key.hex(), "--dir", owner.directory)
+    say("staff", "revoke", "--yes", key("district teacher").public_key.hex(), "--dir", owner.directory)
 
 
 def test_forty_friends_are_revoked_by_an_offline_key_before_the_node_answers_again(theft: Theft) -> None:

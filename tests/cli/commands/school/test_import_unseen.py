@@ -148,7 +148,7 @@ def test_an_own_field_may_be_called_ignore(tmp_path: Path, nodes: Nodes) -> None
     kinds = tmp_path / "kinds.toml"
     kinds.write_text(KINDS.format(law=LAWS["en"]).replace("fields.boat", "fields.ignore"))
     user = NewUser(tmp_path / "home", environment={"PLEDGER_PASSPHRASE": PASSPHRASE})
-    user.init("--record-schema", str(kinds))
+    user.init("--record-schema", str(kinds), "--school", "office-1")
     user.serve(nodes)
     club = Computer(user.home / ".pledger")
     club.type("import", club.file("people.csv", "Name\nYarrow Bea\n"), "--yes", *AS_CLASS[:3], *NOTICE_2026)

@@ -23,6 +23,9 @@ from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
+SERVER = ("init", "--agency", "district", "--no-school")
+SCHOOL = ("init", "--agency", "district", "--school", "school-1")
+
 
 @pytest.fixture
 def founder(tmp_path: Path) -> NewUser:
@@ -61,7 +64,7 @@ def test_a_person_answers_four_questions_and_invents_one_passphrase(
 
 
 def test_the_doctor_warns_until_keys_and_sheet_have_left_the_machine(founder: NewUser, nodes: Nodes) -> None:
-    made = founder.init()
+    made = founder.init("--school", "school-1")
     founder.serve(nodes)
     assert parse_invitation(made["invitation"]).ledger_id.hex() == made["ledger_id"]
     for path in map(Path, (*made["key_files"], made["sheet"])):
@@ -71,7 +74,7 @@ def test_the_doctor_warns_until_keys_and_sheet_have_left_the_machine(founder: Ne
 
 
 def test_a_server_gets_no_workspace_and_its_keys_go_to_a_stick(founder: NewUser, tmp_path: Path) -> None:
-    words = ("init", "--url", "https://school.example", "--no-school", "--keys-to", tmp_path / "stick")
+    words = (*SERVER, "--url", "https://school.example", "--keys-to", tmp_path / "stick")
     assert "is the USB drive mounted?" in founder.say(*words, code=2) and not founder.files()
     (tmp_path / "stick").mkdir()
     assert {Path(path).parent.name for path in founder.ask(*words)["key_files"]} == {"stick"}
@@ -96,7 +99,7 @@ def test_a_server_gets_no_workspace_and_its_keys_go_to_a_stick(founder: NewUser,
     ],
 )
 def test_a_wrong_answer_changes_nothing(founder: NewUser, words: tuple[str, ...], told: str) -> None:
-    assert told in founder.say("init", *words, code=2)
+    assert told in founder.say(*SCHOOL, *words, code=2)
     assert not founder.files()
 
 
@@ -111,13 +114,32 @@ def test_a_stored_passphrase_that_others_can_know_locks_no_new_key(
     planted = founder.home / ".pledger-agency.passphrase"
     planted.write_text(text)
     planted.chmod(mode)
-    assert told in founder.say("init", "--no-school", code=2)
+    assert told in founder.say(*SERVER, code=2)
     assert list(founder.files()) == [planted]
+
+
+@pytest.mark.parametrize(
+    ("words", "added"),
+    [
+        ((), "--agency-title AGENCY_NAME --school-title SCHOOL_NAME"),
+        (("--no-school",), "--agency-title AGENCY_NAME"),
+        (("--agency", "district"), "--school-title SCHOOL_NAME"),
+        (("--agency-title", "教育局", "--school-title", "学校"), "--agency AGENCY_CODE --school SCHOOL_CODE"),
+    ],
+)
+def test_without_a_terminal_no_name_is_invented(founder: NewUser, words: tuple[str, ...], added: str) -> None:
+    assert founder.say("init", *words, code=2).rstrip().endswith(added)
+    assert not founder.files()
+
+
+def test_a_person_is_asked_for_the_code_of_a_name_without_latin_letters(founder: NewUser) -> None:
+    founder.say("init", "--no-school", answers=["教育局", "bureau"])
+    assert load_config(founder.directory).agency == "bureau"
 
 
 def test_a_busy_port_changes_nothing(founder: NewUser) -> None:
     with socket.create_server(("127.0.0.1", founder.port)):
-        assert "choose another --url" in founder.say("init", "--url", founder.url, code=5)
+        assert "choose another --url" in founder.say(*SCHOOL, "--url", founder.url, code=5)
     assert not founder.files()
 
 
@@ -136,10 +158,13 @@ def test_init_is_typed_again_after_a_failure(
     def fail(*_: object, **__: object) -> None:
         raise StoreError("the disk is full")
 
-    words = ("init", "--url", founder.url, "--keys-to", tmp_path)
+    words = (*SCHOOL, "--url", founder.url, "--keys-to", tmp_path)
     with monkeypatch.context() as patch:
         patch.setattr(f"node.admin.{step}", fail)
         founder.say(*words, code=5)
+    before = founder.files()
+    assert "--school-title SCHOOL_NAME" in founder.say("init", "--agency", "district", code=2)
+    assert founder.files() == before
     founder.say(*words)
     check_founded(founder, nodes)
 
@@ -148,19 +173,19 @@ def test_a_second_init_deletes_no_key(founder: NewUser, tmp_path: Path) -> None:
     """Not even if ``node.toml`` is lost, or if another ledger's keys are on the stick."""
     founder.init("--no-school", "--keys-to", tmp_path)
     other = NewUser(tmp_path / "other")
-    assert "is not overwritten" in other.say("init", "--no-school", "--keys-to", tmp_path, code=2)
+    assert "is not overwritten" in other.say(*SERVER, "--keys-to", tmp_path, code=2)
     assert "already contains an agency" in founder.say("init", code=2)
     (founder.directory / "node.toml").unlink()
     before = founder.files()
     for _ in range(2):
-        assert "is not overwritten" in founder.say("init", code=2)
+        assert "is not overwritten" in founder.say(*SCHOOL, code=2)
     assert founder.files() == before
 
 
 def test_a_failed_attempt_deletes_no_key_on_another_stick(
     founder: NewUser, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    words = ("init", "--no-school", "--keys-to", tmp_path)
+    words = (*SERVER, "--keys-to", tmp_path)
     with monkeypatch.context() as patch:
         patch.setattr("node.admin.folder.setup.begin", lambda _: open(tmp_path / "no" / "disk", "rb"))  # noqa: SIM115
         founder.say(*words, code=5)

@@ -131,7 +131,7 @@ def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes)
 
 def test_a_revoked_key_does_not_come_back_by_its_request(founder: NewUser) -> None:
     made = beside(founder, "head").ask("join", invitation_of(founder), "--school", "school-7")
-    founder.say("staff", "revoke", made["key"])
+    founder.say("staff", "revoke", "--yes", made["key"])
     assert "was used already" in founder.say("admit", made["check_code"], *RIGHTS, code=4)
 
 
@@ -265,7 +265,7 @@ def test_a_new_invitation_hides_no_version_from_a_waiting_agency(founder: NewUse
     (sport, code), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
     draft, vote = founder.home / "draft.json", founder.home / "vote.sig"
     founder.say("roster", "draft", "--next", "--last-write-day", "2090-01-01", "-o", draft)
-    founder.say("agency", "sign", draft, "-o", vote)
+    founder.say("agency", "sign", "--yes", draft, "-o", vote)
     founder.say("agency", "post", draft, vote)
     founder.say("admit", code, other, "--yes")
     assert "may write until 2090-01-01" in sport.say("join", invitation_of(founder), "--yes")
@@ -331,7 +331,7 @@ def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(
     draft, vote = tmp_path / "draft.json", tmp_path / "vote.sig"
     key = shutil.move(centre.directory / "keys" / "root.key", tmp_path)
     centre.say("admit", code, "-o", draft)
-    centre.say("agency", "sign", draft, "--root-key", key, "-o", vote)
+    centre.say("agency", "sign", "--yes", draft, "--root-key", key, "-o", vote)
     assert "is not for this draft" in centre.say("agency", "post", draft, draft, code=2)
     assert [version_at(node) for node in nodes.served] == [2, 2, 2]
     centre.say("agency", "post", draft, vote)
@@ -375,7 +375,7 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
         founder.say("admit", puppet, doll, "--yes", "--dir", copy)
     founder.say("admit", code, notary, "--yes")
     rival = (copy / "roster" / "2.json", "-o", tmp_path / "sig", "--overrule")
-    assert "is already in force" in founder.say("agency", "sign", *rival, code=4)
+    assert "is already in force" in founder.say("agency", "sign", "--yes", *rival, code=4)
     with ending("join", sport.agency) as remedy:
         sport.say(*remedy.quote("join --dir .*").split(), "--yes", "--recovery-code", notary)
     true = invitation_of(founder)

@@ -44,11 +44,15 @@ def roster(agency: Agency, *words: object, code: int = 0) -> str:
 
 
 def draft(agency: Agency, *words: object, code: int = 0) -> str:
+    Path("next.json").unlink(missing_ok=True)
     return roster(agency, "draft", "--next", *words, "-o", "next.json", code=code)
 
 
 def sign(agency: Agency, *words: object, code: int = 0) -> str:
-    return typed(agency, "agency", "sign", "next.json", "-o", f"{agency.name}.sig", *words, code=code)
+    Path(f"{agency.name}.sig").unlink(missing_ok=True)
+    return typed(
+        agency, "agency", "sign", "--yes", "next.json", "-o", f"{agency.name}.sig", *words, code=code
+    )
 
 
 def post(agency: Agency, *words: object, code: int = 0) -> str:
@@ -120,7 +124,9 @@ def test_a_vote_that_was_signed_elsewhere_is_checked_when_it_is_posted(three: Th
     late = record(three["sport"], "late")
     at_rest(nodes)
     shutil.copytree(centre.directory, "offline", ignore=shutil.ignore_patterns("data"))
-    [remark] = ask("agency", "sign", "next.json", "-o", "centre.sig", "--dir", "offline")["unchecked"]
+    [remark] = ask("agency", "sign", "--yes", "next.json", "-o", "centre.sig", "--dir", "offline")[
+        "unchecked"
+    ]
     assert "not compared" in remark
     assert "add --cut-off" in post(centre, "centre.sig", code=4)
     assert late.hex() in post(centre, "centre.sig", "--cut-off")

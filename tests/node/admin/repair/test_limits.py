@@ -96,7 +96,7 @@ def test_an_era_that_nobody_would_copy_is_refused_until_a_vote_makes_room(
         "draft",
     )
     for voter in ("centre", "sport"):
-        say("agency", "sign", "draft", "--dir", voter, "-o", f"{voter}.sig")
+        say("agency", "sign", "--yes", "draft", "--dir", voter, "-o", f"{voter}.sig")
     say("agency", "post", "draft", "centre.sig", "sport.sig", "--dir", "centre")
     wait_for(Path("district/roster/2.json").exists)
     say("repair", *HERE, "--root-key", "new.key", "--yes")
@@ -181,7 +181,7 @@ def test_a_key_with_too_many_grants_is_named_before_any_is_renewed(
     assert "new key" in say("staff", "grant", veteran, *rights, *days, *HERE, code=4)
     renew = ("staff", "renew", "--until", "2099-06-01", "--yes", *HERE)
     assert f"{veteran}. Admit their holders with new keys" in say(*renew, code=4)
-    say("staff", "revoke", veteran, *HERE)
+    say("staff", "revoke", "--yes", veteran, *HERE)
     wait_published(district)
     assert len(ask(*renew)["renewed"]) == 1
 

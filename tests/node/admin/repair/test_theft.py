@@ -43,9 +43,9 @@ def repair(agency: Agency, *words: object) -> str:
 
 
 def follow(said: str, start: str) -> None:
-    """Type the printed command that begins with these words."""
+    """Type the printed command that begins with these words, and confirm it."""
     [command] = re.findall(f"pledger ({start}.*)", said)
-    say(*shlex.split(command))
+    say(*shlex.split(command), "--yes")
 
 
 def check_shut_out(agency: Agency, stolen: set[bytes]) -> None:
@@ -235,7 +235,7 @@ def test_the_printed_commands_replace_a_root_key_that_was_there_too(
     follow(said, "agency new")
     follow(said, "roster draft")
     for name in set(names) - {"district"} or names:
-        ask("agency", "sign", "roster.json", "--dir", agencies[name].directory, "-o", f"{name}.sig")
+        ask("agency", "sign", "--yes", "roster.json", "--dir", agencies[name].directory, "-o", f"{name}.sig")
     ask("agency", "post", "roster.json", *tmp_path.glob("*.sig"), "--dir", district.directory)
     wait_for((district.directory / "roster" / "2.json").exists, "the new roster")
     follow(said.replace("root.key\n", "root.key --yes\n"), "repair --dir")
@@ -247,7 +247,7 @@ def test_the_printed_commands_replace_a_root_key_that_was_there_too(
 def test_an_agency_that_has_left_shuts_out_a_stolen_staff_key(school: School, tmp_path: Path) -> None:
     """The ban holds at once, and after a backup from before it is restored."""
     directory = school.agency.directory
-    revoke = ("staff", "revoke", "--dir", directory)
+    revoke = ("staff", "revoke", "--yes", "--dir", directory)
     school.take(school.agency.grant("honest"))
     school.leave()
     (tmp_path / "backups").mkdir()

@@ -159,7 +159,7 @@ def test_the_folder_follows_the_grants(
     meet(clerk)
     waiting = partial(folder.glob, f"{teacher.key[:16]}/*.pledger")
     assert any(waiting())
-    Registrar(clerk.agency).staff("revoke", teacher.key)
+    Registrar(clerk.agency).staff("revoke", "--yes", teacher.key)
     meet(clerk)
     assert not any(waiting())
 
