@@ -7,6 +7,7 @@ import os
 import re
 import secrets
 from collections.abc import Mapping, Sequence
+from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -173,6 +174,13 @@ class Picture:
     content_type: str
 
 
+@dataclass(frozen=True, slots=True)
+class Awaited:
+    """The answer of a background job, for which the request stays open. Only that request ever gets it."""
+
+    result: Future[Answer]
+
+
 _SECRET = secrets.token_bytes(32)
 
 
@@ -191,7 +199,7 @@ def path_of(pupil: Pupil) -> str:
     return f"pupils/{in_address(pupil.pseudonym)}"
 
 
-Answer: TypeAlias = Page | GoTo | BackToForm | Download | Picture
+Answer: TypeAlias = Page | GoTo | BackToForm | Download | Picture | Awaited
 LOCKED = Page(template="unlock.html")
 """Asks for the passphrase. After the passphrase, the same address shows the page that the user wanted."""
 ENDED = Page(template="ended.html")

@@ -31,6 +31,7 @@ from cli.office.web.responses import (
     FILLED,
     LOCKED,
     Answer,
+    Awaited,
     BackToForm,
     Download,
     FilledForm,
@@ -294,6 +295,8 @@ class Server:
         loop = asyncio.get_running_loop()
         context.run(FILLED.set, filled)
         answer = await loop.run_in_executor(self._pages, context.run, _run_screen, route, office, request)
+        if isinstance(answer, Awaited):
+            answer = await asyncio.wrap_future(answer.result)
         is_late = not route.is_free and office.lock_count != lock_count  # locked while the page was made
         return LOCKED if is_late and not isinstance(answer, GoTo) else answer
 
@@ -315,6 +318,8 @@ class Server:
                 return web.Response(body=data, content_type=content_type)
             case Page():
                 return self._render(answer, path, again)
+            case Awaited():
+                raise AssertionError("the request has waited for this answer")
 
     def _render(self, page: Page, path: str = "classes", again: BackToForm | None = None) -> web.Response:
         """Render a page as an HTTP response. ``again`` has a form to be refilled."""

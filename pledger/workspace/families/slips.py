@@ -10,9 +10,11 @@ from __future__ import annotations
 
 import base64
 import os
+import tempfile
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import date, timedelta
+from pathlib import Path
 from urllib.parse import urldefrag, urlsplit
 
 from ledger.days import day_number
@@ -44,6 +46,10 @@ from pledger.workspace.sync.school_name import refresh_registration
 from pledger.workspace.sync.session import Session
 
 PAGE = "/family"
+_TRIAL_LEDGERS = ("demo", "trial")
+"""The names that the demonstration and the trial with Docker give their ledgers."""
+_TEMPORARY_FOLDERS = ("/tmp", "/dev/shm")
+"""Folders that the system empties, whatever ``TMPDIR`` says."""
 CERTIFICATE_PAGE = "/check"
 CERTIFICATE_DAYS = 365
 """A certificate works until the last end of a month within so many days, as the links of families do."""
@@ -218,8 +224,8 @@ def address_for_families(session: Session) -> str:
     """Return the https address of the node, as signed in the agency's newest card.
 
     The address in the workspace is not used. A person typed that address, and it could lead to a false page
-    that stores the family's secrets. A loopback address is the last resort, for trying the program out:
-    whoever prints it has to be warned. Raises `Usage` without such an address, or a current card.
+    that stores the family's secrets. Only a trial (`_is_trial`) gets a loopback address, as the last resort.
+    Raises `Usage` without such an address, or a current card.
     """
     cards = session.follow().cards
     target = session.workspace.target()
@@ -230,6 +236,12 @@ def address_for_families(session: Session) -> str:
             "address for families"
         )
     for url in sorted(card.urls, key=is_on_loopback):
+        if is_on_loopback(url) and not _is_trial(session):
+            raise Usage(
+                "nothing was made, because the address {url} works only on this computer, so nobody else "
+                "could open the link. Ask the agency's operator to give the node a public https:// address",
+                url,
+            )
         if urlsplit(url).scheme == "https" or is_on_loopback(url):
             return url.rstrip("/")
     signed = ", ".join(card.urls) or "-"
@@ -237,6 +249,13 @@ def address_for_families(session: Session) -> str:
         "slips cannot be printed: families need an https:// address, but the agency's card lists only {urls}",
         signed,
     )
+
+
+def _is_trial(session: Session) -> bool:
+    """Return whether a ledger calls itself a trial, or the workspace is where nobody keeps real records."""
+    home = session.workspace.home.resolve()
+    folders = (Path(folder).resolve() for folder in (tempfile.gettempdir(), *_TEMPORARY_FOLDERS))
+    return session.workspace.target().ledger in _TRIAL_LEDGERS or any(map(home.is_relative_to, folders))
 
 
 def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> SubmitResult:

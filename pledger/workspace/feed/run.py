@@ -45,7 +45,15 @@ from pledger.workspace.recording.corrections import (
 from pledger.workspace.recording.plan import ListPlan, make_judged_plan, record_plan, with_excused
 from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.encrypted import SealedTable
-from pledger.workspace.store.feed_cases import OWN_LISTS, CaseReason, FeedCase, FeedList, row_digest
+from pledger.workspace.store.feed_cases import (
+    OWN_LISTS,
+    CaseReason,
+    FeedCase,
+    FeedList,
+    row_digest,
+    without_erased,
+)
+from pledger.workspace.store.hidden import ERASURE_NEWS
 from pledger.workspace.store.history import live_in
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
@@ -227,10 +235,12 @@ class _Comparison:
         corrections = sum(bool(case.record) for case in unconfirmed)
         is_many = corrections > 0 and (corrections + recent) * CORRECTED_ONE_IN > len(self._own)
         is_held = is_many or any(doubt or case.key in self._before for case in unconfirmed)
+        erased = ERASURE_NEWS.read(self._session.store)
+        unread = without_erased(self._rows.cases, erased, self._session.record_schema)
         cases = [
             *self._lasting,
             *(case for _, case in self._found if is_held or case.reason != "held"),
-            *map(self._continued, (*self._rows.cases, *self._missing())),
+            *map(self._continued, (*unread, *self._missing())),
         ]
         distinct = tuple({case.key: case for case in cases}.values())
         run = FeedRun(

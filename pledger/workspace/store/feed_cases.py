@@ -2,19 +2,24 @@
 
 A feed sends the lists to colleagues in their encrypted files, and gets the decisions back in the same way.
 None of this goes to a node. Each run replaces the list of its source, so a case disappears automatically when
-the journal or the class register is corrected.
+the journal or the class register is corrected. A family's erasure reaches the lists on every computer
+(`drop_erased_rows`).
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, TypeAlias
 
 from ledger import codec
 from ledger.codec import Natural
+from ledger.records.portfolio import expected_period
+from ledger.schema.record_types import RecordSchema, applied_kind, check_fields
+from ledger.sentence import Sentence, pack
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.hidden import ERASURE_NEWS, ErasureNews
 
 CaseReason: TypeAlias = Literal["held", "conflict", "missing", "withdrawn", "doubt", "pupil", "unclear"]
 """Why a feed has not signed a row.
@@ -33,6 +38,7 @@ CaseDecisions: TypeAlias = dict[str, Decision]
 """Decisions by `FeedCase.name`."""
 
 _DIGEST_BYTES = 16
+_NOT_KEPT = Sentence("a row cannot be read. Its text is not kept, because the family has had records erased")
 
 
 def row_digest(pseudonym: bytes, kind: str, fields: Mapping[str, Any]) -> bytes:
@@ -146,6 +152,50 @@ def note_case_decisions(store: SealedStore, decisions: CaseDecisions) -> None:
         OWN_LISTS.write(store, _decided(own, decisions))
     if received := received_lists(store):
         _RECEIVED.write(store, {feed: _decided(lists, decisions) for feed, lists in received.items()})
+
+
+def has_cases(store: SealedStore) -> bool:
+    """Return whether this computer keeps any row of a feed."""
+    feeds = (OWN_LISTS.read(store), *received_lists(store).values())
+    return any(listed.cases for lists in feeds for listed in lists.values())
+
+
+def drop_erased_rows(store: SealedStore, record_schema: RecordSchema) -> None:
+    """Apply `without_erased` to own and received lists. After an undo, the feed's next run has the rows."""
+    news = ERASURE_NEWS.read(store)
+
+    def remaining(lists: FeedLists) -> FeedLists:
+        return {
+            source: replace(listed, cases=tuple(without_erased(listed.cases, news, record_schema)))
+            for source, listed in lists.items()
+        }
+
+    own = OWN_LISTS.read(store)
+    if (kept := remaining(own)) != own:
+        OWN_LISTS.write(store, kept)
+    received = received_lists(store)
+    if (kept_by_feed := {feed: remaining(lists) for feed, lists in received.items()}) != received:
+        _RECEIVED.write(store, kept_by_feed)
+
+
+def without_erased(
+    cases: Iterable[FeedCase], news: ErasureNews, record_schema: RecordSchema
+) -> Iterator[FeedCase]:
+    """Yield the cases whose rows no family has asked to erase.
+
+    An unreadable row may be of any kind and year, so it stays for a person to look up, without its text.
+    """
+    pupils = {group.pseudonym for group in news.groups}
+    for case in cases:
+        kind = record_schema.kinds.get(case.kind)
+        if case.pseudonym not in pupils or case.reason == "missing":  # the latter has only a hash
+            yield case
+        elif kind is None or check_fields(kind, dict(case.fields)):
+            yield replace(case, reason="unclear", kind="", fields={}, written="", texts=(pack(_NOT_KEPT),))
+        elif applied_kind(kind, case.fields).basis == "law" or case.pseudonym not in news.portfolios(
+            case.kind, expected_period(kind, case.fields) or ""
+        ):
+            yield case
 
 
 def _decided(lists: FeedLists, decisions: CaseDecisions) -> FeedLists:

@@ -27,7 +27,7 @@ def test_older_grants_are_indexed_at_the_start(school: School) -> None:
 
 def test_an_older_request_to_erase_still_hides_its_records(school: School, parent: Parent) -> None:
     assert isinstance(parent.ask("erase", **MARKS), dict)
-    as_before_the_upgrade(school, "UPDATE erasure_asked SET school = NULL")
+    as_before_the_upgrade(school, "UPDATE erasure_asked SET school = NULL, checksum = NULL")
     assert hidden(school) == {ANNA[2].hash}
 
 

@@ -1,4 +1,4 @@
-"""After a pause in which no undo was possible a family gets a further day, and a nightly stop is no pause."""
+"""After a pause a family gets its last day to undo an erasure, and a node that stops each night erases."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ def ask_to_erase(peer: Peer, due: int) -> None:
 
 
 def is_due(peer: Peer) -> bool:
-    return any(peer.node.stores.journal.erasures_due(peer.now_ms() // MS_PER_DAY))
+    journal = peer.node.stores.journal
+    return any(journal.erasures_due(journal.outages.last_deadline(peer.now_ms())))
 
 
 def test_a_machine_that_slept_for_a_week_postpones_erasures(tmp_path: Path) -> None:
@@ -61,16 +62,17 @@ def test_a_node_that_starts_before_its_peer_each_morning_erases(tmp_path: Path) 
         net.wait(40)
         ask_to_erase(net.peers["district"], TODAY + 1)
         days_due = []
-        for day in range(1, 7):
+        for day in range(1, 5):
             for name in net.agencies:
                 net.stop(name)
             net.start("district", day).slept_s = day * DAY_S - 2 * 3600
             net.wait(20)
             net.start("sport", day).slept_s = day * DAY_S - 2 * 3600
             net.wait(40)
-            for peer in net.peers.values():
-                peer.slept_s += 10 * 3600
-            net.wait(35)
+            for _ in range(10):
+                for peer in net.peers.values():
+                    peer.slept_s += 3600
+                net.wait(35)
             assert not net.peers["district"].node.own.waiting
             days_due.append(is_due(net.peers["district"]))
-        assert any(days_due)
+        assert not days_due[0] and days_due[-1]

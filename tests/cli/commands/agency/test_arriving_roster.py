@@ -120,4 +120,5 @@ def test_a_command_succeeds_whenever_the_roster_arrives(
     arrival: Arrival, command: str, expected: str
 ) -> None:
     for _ in arrival.at_each_read():
+        Path("again.sig").unlink(missing_ok=True)
         assert expected in say(*command.split(), "--dir", arrival.agency.directory)

@@ -66,10 +66,12 @@ class Theft:
     def draft(self, *options: str, code: int | None = 0) -> str:
         at_rest(self.nodes)
         renewed = public("district", self.folder, url=self.owner.url, root="root 2")
+        (self.folder / "next.json").unlink(missing_ok=True)
         places = ("--dir", self.agencies["sport"].directory, "-o", self.folder / "next.json")
         return say("roster", "draft", "--next", renewed, *options, *places, code=code)
 
     def sign(self, voter: str, code: int | None = 0) -> str:
+        (self.folder / f"{voter}.sig").unlink(missing_ok=True)
         places = ("--dir", self.agencies[voter].directory, "-o", self.folder / f"{voter}.sig")
         return say("agency", "sign", "--yes", self.folder / "next.json", *places, "--cut-off", code=code)
 

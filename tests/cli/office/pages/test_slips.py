@@ -75,7 +75,23 @@ def test_a_slip_that_nobody_opened_is_made_anew_next_year(computer: Computer, of
     assert without_slip(store, [first, *others], today + timedelta(days=366)) == others
 
 
-def test_slips_with_a_loopback_address_come_with_a_warning(clerk: Clerk) -> None:
+def test_a_real_school_gets_no_link_that_works_only_on_its_computer(
+    clerk: Clerk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The workspace is in no temporary folder. Then only the name of its ledger could make it a trial."""
+    monkeypatch.setattr("tempfile.gettempdir", lambda: str(clerk.home.with_name("temporary")))
+    monkeypatch.setattr("pledger.workspace.families.slips._TEMPORARY_FOLDERS", ())
+    signed = len(clerk.entries())
+    with unlocked_office(clerk.home) as office:
+        office.get("classes")
+        assert "nothing was made" in office.press("7а: make and print slips (2)").lower()
+        assert len(clerk.entries()) == signed
+        monkeypatch.setattr("pledger.workspace.families.slips._TRIAL_LEDGERS", ("test",))
+        office.get("classes")
+        assert "Do not hand out" in office.press("7а: make and print slips (2)")
+
+
+def test_a_trial_s_slips_with_a_loopback_address_come_with_a_warning(clerk: Clerk) -> None:
     with unlocked_office(clerk.home) as office:
         office.get("classes")
         office.press("7а: make and print slips (2)")

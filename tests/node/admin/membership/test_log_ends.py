@@ -129,7 +129,7 @@ def test_a_vote_that_was_signed_elsewhere_is_checked_when_it_is_posted(three: Th
     ]
     assert "not compared" in remark
     assert "add --cut-off" in post(centre, "centre.sig", code=4)
-    assert late.hex() in post(centre, "centre.sig", "--cut-off")
+    assert late.hex() in post(centre, "centre.sig", "--cut-off", "--yes")
     assert is_paused(centre)
 
 

@@ -123,7 +123,7 @@ def test_no_command_changes_a_file_for_an_era_too_many(
     monkeypatch.setattr(ERAS_MAX, 2)
     for words in (
         (*REPAIR, "--dry-run"),
-        (*REPAIR, "--rotate", "node", "-o", "draft"),
+        (*REPAIR, "--rotate", "node", "-o", "another draft"),
         ("repair", *HERE, "--reason", "key_stolen", "--yes"),
         ("agency", "post", "signed", *HERE),
         ("node", "restore", *HERE, *ROOT_KEY, "--new-keys", "--yes"),
@@ -197,7 +197,7 @@ def test_a_ledger_too_large_for_a_zip_goes_into_a_folder(
     say(*export, "out/dossier.zip")
     before = files_in(Path("out"))
     monkeypatch.setattr(f"pledger.audit.{limit}", 1)
-    assert "export the ledger to a folder" in say(*export, "out/dossier.zip", code=2)
+    assert "export the ledger to a folder" in say(*export, "out/larger.zip", code=2)
     assert files_in(Path("out")) == before
     say(*export, "folder")
     say("verify", "folder", "--ledger", district.world.ledger_id.hex())

@@ -43,9 +43,9 @@ def repair(agency: Agency, *words: object) -> str:
 
 
 def follow(said: str, start: str) -> None:
-    """Type the printed command that begins with these words, and confirm it."""
+    """Type the printed command that begins with these words. Confirm a revocation."""
     [command] = re.findall(f"pledger ({start}.*)", said)
-    say(*shlex.split(command), "--yes")
+    say(*shlex.split(command), *(["--yes"] if start.startswith("staff revoke") else []))
 
 
 def check_shut_out(agency: Agency, stolen: set[bytes]) -> None:
@@ -62,7 +62,7 @@ def test_no_key_of_the_folder_stays_in_force(tmp_path: Path, nodes: Nodes, way: 
     district = founded(tmp_path)["district"]
     nodes.serve(district)
     grant(district, "clerk")
-    draft = ("--dir", district.directory, "-o", tmp_path / "draft")
+    draft = ("--dir", district.directory, "-o", tmp_path / "earlier draft")
     ask("repair", "--reason", "key_lost", "--rotate", "registrar", *draft)
     stolen = keys_in_files(district)
     if way == "no registrar file":

@@ -4,20 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
 from ledger import codec
 from node.own_log.gate import Cause, Gate
 from node.records.store.access_journal import AccessJournal
+from pledger.protocol.environment import HOUR_MS
 from tests.support.agencies import mark
 from tests.support.family_client import ask_family
 from tests.support.links import show
 from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, MARKS, OfficeStaff, Parent, School
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS
-from tests.support.virtual_network import net_of
 
 pytestmark = pytest.mark.slow
 
@@ -60,24 +59,39 @@ def test_after_a_pause_the_family_has_a_whole_day_to_repeat_its_undo(
     assert school.node.stores.bodies.state(MARK.hash) == "erased"
 
 
-@pytest.mark.parametrize(("hours_off", "days_postponed"), [(14, 0), (30, 2)])
-def test_a_node_that_was_off_for_more_than_a_day_postpones_erasures(
-    tmp_path: Path, hours_off: int, days_postponed: int
+@pytest.mark.parametrize(
+    ("is_running", "erased_after"),
+    [
+        (lambda hour: True, 0),
+        (lambda hour: not -20 <= hour < -10, 11),
+        (lambda hour: not -48 <= hour < -25, 0),
+        (lambda hour: not -30 <= hour < 100, 124),
+        (lambda hour: hour % 24 != 3, 2),
+        (lambda hour: 8 <= hour % 24 <= 16, 40),
+        (lambda hour: hour % 24 == 9, 201),
+    ],
+    ids=[
+        "always",
+        "off by day",
+        "off earlier",
+        "off for days",
+        "nightly stop",
+        "office hours",
+        "hardly ever",
+    ],
+)
+def test_a_node_erases_after_it_has_run_for_the_whole_last_day(
+    school: School, office: OfficeStaff, parent: Parent, is_running: Callable[[int], bool], erased_after: int
 ) -> None:
-    with net_of(tmp_path, "district", "sport") as net:
-        net.start_all()
-        net.wait(90)
-        stores, today = net.peers["district"].node.stores, NOW_MS // MS_PER_DAY + hours_off // 24
-        with stores.database.transaction():
-            stores.database.insert("erasure_asked", act=bytes(32), due=today)
-        for name in net.agencies:
-            net.stop(name)
-        for name in net.agencies:
-            net.start(name, 1).slept_s = hours_off * 3600
-        net.wait(90)
-        journal = net.peers["district"].node.stores.journal
-        assert not any(journal.erasures_due(today + days_postponed - 1))
-        assert any(journal.erasures_due(today + days_postponed))
+    """Hours count from the deadline. The node notices an outage from its last hourly work on."""
+    ask_to_erase(office, parent)
+    deadline_ms = (NOW_MS // MS_PER_DAY + 7) * MS_PER_DAY
+    for hour in filter(is_running, range(-72, 240)):
+        school.node.records.note_pause(deadline_ms + hour * HOUR_MS)
+        school.node.records.enter_journal(deadline_ms + hour * HOUR_MS)
+        if school.node.stores.bodies.state(MARK.hash) == "erased":
+            break
+    assert hour == erased_after
 
 
 def gaps_after_undo(office: OfficeStaff, parent: Parent, *, at_minute: int, dated: int) -> int:

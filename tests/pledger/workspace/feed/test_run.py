@@ -32,7 +32,7 @@ from pledger.errors import ListRefused, Usage
 from pledger.workspace.colleagues.exchange import add_file, exchange, read_colleagues
 from pledger.workspace.colleagues.file import ColleagueFile, seal_colleague_file
 from pledger.workspace.feed.decisions import decide_cases, open_cases
-from pledger.workspace.store.feed_cases import Decision, FeedCase, FeedList
+from pledger.workspace.store.feed_cases import OWN_LISTS, Decision, FeedCase, FeedList, received_lists
 from pledger.workspace.store.subjects import read_lists
 from pledger.workspace.sync.session import Session
 from tests.clock import python_path, set_age
@@ -627,6 +627,49 @@ def test_a_feed_skips_a_fact_that_a_family_had_erased(school: School) -> None:
     slip.open().ask("erase", {"kinds": ["subject_result"], "period": ""})
     answer = school.lines([mark("M-001"), mark("M-001", subject="Физика"), mark("M-002")])
     assert outcome(answer) == (1, 0, {}) and answer["unwanted"] == 2
+
+
+def waiting_rows(school: School) -> list[list[FeedCase]]:
+    """Return the rows that the clerk's computer keeps, and those that the feed's keeps."""
+    feeds = (*received_lists(school.clerk.store).values(), OWN_LISTS.read(school.feed.store))
+    return [[case for listed in lists.values() for case in listed.cases] for lists in feeds]
+
+
+@pytest.mark.parametrize("decision", ["open", "leave"])
+def test_a_waiting_row_does_not_survive_an_erasure(school: School, decision: Decision) -> None:
+    """The feed does not run again, and has signed nothing about the pupil."""
+    for pupil in PUPILS[:2]:
+        fields = [f"{name}={value}" for name, value in mark(pupil, "5")["fields"].items()]
+        school.clerk.type("append", "subject_result", "--pupil", pupil, *fields)
+    rows = [mark("M-001", "2"), mark("M-001", "private words", subject="Физика"), mark("M-002", "3")]
+    assert outcome(school.lines(rows, code=3))[2] == {"conflict": 2, "unclear": 1}
+    if decision == "leave":
+        school.decide("conflict", decision)
+        school.feed.type("outbox", "send")
+    [slip] = slips_of(school.clerk, "M-001")
+    family = slip.open()
+    asked = family.ask("erase", {"kinds": ["subject_result"], "period": ""})
+    for computer in (school.clerk, school.feed):
+        computer.type("outbox", "send")
+    for cases in waiting_rows(school):
+        assert [case.fields.get("value") for case in cases] == ["3", None]
+        assert "private words" not in repr(cases)
+    school.lines(rows, code=3)
+    assert "private words" not in repr(waiting_rows(school))
+    family.ask("withdraw", {"record": asked["record"]})
+    school.lines(rows, code=3)
+    assert {case.fields.get("value") for case in waiting_rows(school)[1]} == {"2", "3", None}
+
+
+def test_a_waiting_row_is_erased_although_the_pupil_has_no_record_of_its_kind(school: School) -> None:
+    award = {"title": school.clerk.register().pupils["M-001"].name, "date": "2026-10-01"}
+    answer = school.lines([{"pupil": "M-001", "kind": "contest_award", "fields": award}], code=3)
+    assert answer["recorded"] == 0 and award["title"] in repr(waiting_rows(school)[0])
+    [slip] = slips_of(school.clerk, "M-001")
+    slip.open().ask("erase", {"kinds": ["contest_award"], "period": "2026/2027"})
+    for computer in (school.clerk, school.feed):
+        computer.type("outbox", "send")
+    assert waiting_rows(school) == [[], []]
 
 
 def test_a_nightly_line_cannot_date_its_rows_today(school: School) -> None:

@@ -16,6 +16,7 @@ from tests.support.clerks import RESULTS, ROSTER_2024, Clerk, exchange
 from tests.support.office_client import unlocked_office
 from tests.support.office_imports import answer, choose_class
 from tests.support.pupil_changes import at_work
+from tests.support.school_staff import introduce
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("since_2024", "two_marks")]
 
@@ -80,6 +81,25 @@ def test_no_mark_of_an_earlier_stay_is_signed_while_its_records_are_missing(cler
     signed = len(clerk.entries())
     assert "not all on this computer" in clerk.type("import", "--yes", marks, code=None).output
     assert len(clerk.entries()) == signed
+
+
+def test_a_fact_that_a_colleague_has_signed_in_the_other_stay_is_not_signed_again(
+    clerk: Clerk, colleague: Clerk
+) -> None:
+    """The colleague signs before she hears of the return, and her entry reaches the clerk only later."""
+    introduce(clerk, colleague)
+    exchange(clerk, colleague)
+    marks = clerk.file("marks.csv", f"{RESULTS.splitlines()[0]}\n7a-01;2024/2025;q2;Алгебра;ru5;5;term\n")
+    leave_and_return(clerk, "7a-01")
+    colleague.type("import", "--yes", marks)
+    signed = len(clerk.entries())
+    for words in ((), ("--offline",)):
+        assert "exchange files" in clerk.type("import", "--yes", marks, *words, code=None).output
+    exchange(colleague, clerk)
+    assert clerk.ask("import", "--yes", marks)["recorded"] == 0
+    assert len(clerk.entries()) == signed
+    other = clerk.file("other.csv", marks.read_text("utf-8").replace("Алгебра", "Физика"))
+    assert clerk.ask("import", "--yes", other)["recorded"] == 1
 
 
 ALENA = "Сказкина Алёна"
