@@ -128,7 +128,10 @@ def test_a_question_is_asked_and_answered_in_russian(
     assert "введите д (да) или н (нет)" in result.stderr
 
 
-def test_a_new_passphrase_that_was_mistyped_is_asked_for_again_in_russian() -> None:
+def test_a_new_passphrase_that_was_mistyped_is_asked_for_again_in_russian(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(output, "is_attended", lambda: True)
 
     @click.command()
     def asking() -> None:

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from ledger.records.requests import MS_PER_DAY
 from node.store.database import Database
 
-COUNTED_MS = 7 * MS_PER_DAY
-"""Time for which an outage counts after its end. So even a node that hardly ever runs erases in the end."""
+OUTAGES_MAX = 8
+"""Number of the latest outages that count. So even a node that runs for minutes a day erases in the end."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,15 +25,16 @@ class Outages:
     def note(self, began_ms: int, ended_ms: int) -> None:
         """Store durably that the node was off between two times, and forget what no longer counts."""
         with self.database.transaction():
-            self.database.write("DELETE FROM outage WHERE ended_ms < ?", (ended_ms - COUNTED_MS,))
             self.database.upsert("outage", began_ms=began_ms, ended_ms=ended_ms)
+            latest = f"SELECT began_ms FROM outage ORDER BY ended_ms DESC LIMIT {OUTAGES_MAX}"
+            self.database.write(f"DELETE FROM outage WHERE began_ms NOT IN ({latest})")
 
     def last_deadline(self, now_ms: int) -> int:
         """Return the latest deadline, as a day, before which families have had their whole last day."""
-        query = "SELECT began_ms, ended_ms FROM outage WHERE ended_ms >= ? ORDER BY ended_ms DESC"
+        query = "SELECT began_ms, ended_ms FROM outage ORDER BY ended_ms DESC"
         missing_ms = MS_PER_DAY
         since_ms = now_ms
-        for began_ms, ended_ms in self.database.rows(query, (now_ms - COUNTED_MS,)):
+        for began_ms, ended_ms in self.database.rows(query):
             running_ms = max(0, since_ms - ended_ms)
             if running_ms >= missing_ms:
                 break

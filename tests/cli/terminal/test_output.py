@@ -235,6 +235,12 @@ def test_the_columns_of_a_table_line_up_with_letters_of_any_width() -> None:
     assert lines == ["name   mark", "漢字   5", "e\u0301      4", "[b]Ёж  3"]
 
 
+@pytest.fixture
+def _terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(output, "is_attended", lambda: True)
+
+
+@pytest.mark.usefixtures("_terminal")
 @pytest.mark.parametrize("size", [35, 1000])
 def test_a_long_list_of_answers_says_how_many_are_not_shown(size: int) -> None:
     """So does the list of the answers that fit a typed text. Each answer can be chosen."""
@@ -244,6 +250,7 @@ def test_a_long_list_of_answers_says_how_many_are_not_shown(size: int) -> None:
         assert errors.getvalue().decode().count(f"and {size - output.CHOICES_SHOWN} more") == 2
 
 
+@pytest.mark.usefixtures("_terminal")
 @pytest.mark.parametrize(("is_required", "answer"), [(False, ""), (True, "no")])
 def test_a_question_offers_to_be_skipped_only_if_it_can_be(is_required: bool, answer: str) -> None:
     with CliRunner().isolation(input="\n \n2\n") as (_, errors, _):
@@ -251,6 +258,7 @@ def test_a_question_offers_to_be_skipped_only_if_it_can_be(is_required: bool, an
         assert ("Enter to skip" in errors.getvalue().decode()) != is_required
 
 
+@pytest.mark.usefixtures("_terminal")
 def test_a_required_question_without_choices_is_repeated() -> None:
     with CliRunner().isolation(input="\n10\n"):
         assert output.ask_choice("Which year?", {}, is_required=True) == "10"

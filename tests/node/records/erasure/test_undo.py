@@ -69,6 +69,7 @@ def test_after_a_pause_the_family_has_a_whole_day_to_repeat_its_undo(
         (lambda hour: hour % 24 != 3, 2),
         (lambda hour: 8 <= hour % 24 <= 16, 40),
         (lambda hour: hour % 24 == 9, 201),
+        (lambda hour: hour in (-72, 1) or hour >= 200, 224),
     ],
     ids=[
         "always",
@@ -78,6 +79,7 @@ def test_after_a_pause_the_family_has_a_whole_day_to_repeat_its_undo(
         "nightly stop",
         "office hours",
         "hardly ever",
+        "a short start",
     ],
 )
 def test_a_node_erases_after_it_has_run_for_the_whole_last_day(
