@@ -135,7 +135,7 @@ def check_free(path: Path) -> None:
 
 
 def free_name(path: Path) -> Path:
-    """Return ``path``, or if that exists the first free name with ``_2``, ``_3`` and so on after its stem."""
+    """Return ``path``, or if that exists the first free name with a number after its stem."""
     numbered = (path.with_stem(f"{path.stem}_{number}") for number in itertools.count(2))
     return next(name for name in itertools.chain([path], numbered) if not os.path.lexists(name))
 

@@ -62,13 +62,13 @@ def test_no_key_of_the_folder_stays_in_force(tmp_path: Path, nodes: Nodes, way: 
     district = founded(tmp_path)["district"]
     nodes.serve(district)
     grant(district, "clerk")
-    draft = ("--dir", district.directory, "-o", tmp_path / "earlier draft")
+    draft = ("--dir", district.directory, "-o", tmp_path / "draft")
     ask("repair", "--reason", "key_lost", "--rotate", "registrar", *draft)
     stolen = keys_in_files(district)
     if way == "no registrar file":
         (district.directory / REGISTRAR_KEY_FILE).unlink()
     if way == "interrupted":
-        ask("repair", *STOLEN, *draft)
+        ask("repair", *STOLEN, "--dir", district.directory, "-o", tmp_path / "interrupted")
         assert isinstance(answer_to(district, district.grant("accomplice")), ProblemDocument)
     repair(district, *(() if way == "interrupted" else STOLEN))
     check_shut_out(district, stolen)
