@@ -29,7 +29,7 @@ from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import parse_note
 from ledger.tlog.tiles import Tile, bundles_of, tiles_of
 from pledger.audit import zip_reader
-from pledger.base.files import PUBLIC_MODE, write_stream
+from pledger.base.files import PUBLIC_MODE, create_stream
 
 ENTRIES_MAX = 1 << 24
 """Most entries that a dossier holds of an era, some 4 GB. A checkpoint with a false, huge size fails here,
@@ -46,7 +46,7 @@ def write(path: Path, members: Iterable[tuple[str, bytes]]) -> int:
     one member is in memory at a time. Raises `Malformed` for more members than a reader accepts.
     """
     names = [""]
-    with write_stream(path, mode=PUBLIC_MODE) as stream, zipfile.ZipFile(stream, "w") as archive:
+    with create_stream(path, mode=PUBLIC_MODE) as stream, zipfile.ZipFile(stream, "w") as archive:
         for name, data in members:
             assert names[-1] < name, "members come in order of name, each once"
             if len(names) > zip_reader.MEMBERS_MAX:

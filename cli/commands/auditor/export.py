@@ -39,7 +39,7 @@ from pledger.audit.histories import read_branch
 from pledger.audit.mirror import Publication, open_copy, publish
 from pledger.audit.snapshot import NodeSnapshot, snapshot_of
 from pledger.audit.sources import DirectorySource, HttpSource, branches_in
-from pledger.base.files import disk_errors
+from pledger.base.files import check_free, disk_errors
 from pledger.base.system import as_typed
 from pledger.errors import Rewritten
 from pledger.i18n import say, translated
@@ -114,8 +114,9 @@ class _Sources:
 def export(urls: Sequence[str], target: str, ledger: str | None, home: Path) -> None:
     """Copy every log of a ledger into one file (a dossier) that anyone can verify offline, or into a folder.
 
-    A name that ends in .zip is a dossier. Into a folder only new files are copied, so the command can run on
-    a schedule. Any web server or object store can serve that folder; pledger verify takes its address.
+    A name that ends in .zip is a dossier, which must be a new file. Into a folder only new files are copied,
+    so the command can run on a schedule.
+    Any web server or object store can serve that folder; pledger verify takes its address.
 
     The copy has everything that any source has. The command waits a few seconds for the cosignatures on a
     node's newest entries.
@@ -125,6 +126,8 @@ def export(urls: Sequence[str], target: str, ledger: str | None, home: Path) -> 
     """
     urls = urls or [str(own_invitation(home, Sentence("add --from with an invitation or a node's address")))]
     is_dossier = target.lower().endswith(".zip") and not is_address(target)
+    if is_dossier:
+        check_free(Path(target))
     write = _write_dossier if is_dossier else _write_folder
     with _open_sources(urls, ledger) as sources, output.progress() as step:
         value, written = write(sources, target, step)

@@ -31,7 +31,9 @@ from ledger.days import day_number
 from ledger.records.paper import HASH_BYTES
 from ledger.records.record import Record, parse_record
 from ledger.records.requests import Envelope, parse_envelope
+from node.records.store.checksums import COVERED, Checksums
 from node.records.store.datakeys import KeyAbsence, KeyStore
+from node.records.store.outages import Outages
 from node.records.store.sealed_table import SealedTable
 from node.scheduler import Steps, finish
 from node.store.database import Database, NeedsNode, Schema, step_slices
@@ -70,6 +72,12 @@ SCHEMA = Schema(
         (
             "ALTER TABLE access_journal ADD COLUMN about BLOB",
             "CREATE INDEX access_journal_about ON access_journal (about)",
+        ),
+        (
+            "ALTER TABLE access_journal ADD COLUMN checksum INTEGER",
+            "ALTER TABLE erasure_asked ADD COLUMN checksum INTEGER",
+            "ALTER TABLE unconfirmed ADD COLUMN checksum INTEGER",
+            "CREATE TABLE outage (began_ms INTEGER PRIMARY KEY, ended_ms INTEGER NOT NULL)",
         ),
     ),
 )
@@ -170,10 +178,19 @@ class AccessJournal:
         self._reasons = SealedTable(database, data_keys, "erasure_reason")
         self._unconfirmed = SealedTable(database, data_keys, "unconfirmed")
         self._visits = SealedTable(database, data_keys, "visits", is_rewritable=True)
+        self._row_sums = Checksums(database, "access_journal")
+        self._erasure_sums = Checksums(database, "erasure_asked")
+        self._unconfirmed_sums = Checksums(database, "unconfirmed")
+        self.outages = Outages(database)
         self._cache = _WaitingRows(undone=database.undone)
         if is_shared:  # here, because the node also runs if `tag_for_readers` fails
             with database.transaction():
-                database.write("UPDATE access_journal SET about = NULL WHERE about = ?", (b"",))
+                self._row_sums.update("about = ?", b"", about=None)
+
+    def add_checksums(self) -> None:
+        """Give the rows of an older release their checksums, durably."""
+        for table in COVERED:
+            Checksums(self._database, table).add_missing()
 
     def add(self, record: Record, repeated: bytes | None = None) -> None:
         """Store an access record. If a row already has the keyed hash ``repeated``, only raise its count."""
@@ -183,7 +200,8 @@ class AccessJournal:
         number = self._database.value("SELECT coalesce(max(number), 0) + 1 FROM access_journal")
         parts = record.owner_part, record.shown_part
         about = self._tag(record.pseudonym, "waits") if self._is_shared else None
-        self._rows.add(parts, number=number, repeated=repeated, times=1, is_settled=0, about=about)
+        sealed = self._rows.seal(parts)
+        self._row_sums.insert(number=number, repeated=repeated, times=1, is_settled=0, about=about, **sealed)
         if self._cache.is_complete:  # otherwise `read_ahead` comes to the row
             self._cache.add(JournalRow(number, record))
 
@@ -197,7 +215,8 @@ class AccessJournal:
         untagged = self._find("pupil IS NULL AND about IS NULL")
         if tags := [(self._tag(record.pseudonym, "waits") if record else b"", at) for at, record in untagged]:
             with self._database.transaction():
-                self._database.write_many("UPDATE access_journal SET about = ? WHERE number = ?", tags)
+                for tag, number in tags:
+                    self._row_sums.update("number = ?", number, about=tag)
 
     def count_unknown(self, hour: int) -> None:
         """Count a refused request that concerns no known child."""
@@ -212,12 +231,18 @@ class AccessJournal:
                 self._cache = _WaitingRows(undone=self._database.undone, indexes={key: {} for key in indexes})
             if self._cache.is_complete:
                 return
+            if not self._cache.rows:
+                self._check_logged()
             rows = self._find_after("pupil IS NULL", next(reversed(self._cache.rows), 0))
             for row in rows:
                 self._cache.add(row)
             self._cache.is_complete = not rows
             if rows:
                 yield
+
+    def _check_logged(self) -> None:
+        """Raise `Damaged` if a flipped bit makes a row look logged, or leads to another row's data key."""
+        self._row_sums.checked_keys("is_settled = 1")
 
     @property
     def _waiting(self) -> _WaitingRows:
@@ -241,13 +266,13 @@ class AccessJournal:
 
     def _find_after(self, where: str, after: int) -> list[JournalRow]:
         where = f"{where} AND number > ?"
-        query = f"SELECT number FROM access_journal WHERE is_settled = 0 AND {where} ORDER BY number"
+        query = f"SELECT number FROM access_journal WHERE is_settled <> 1 AND {where} ORDER BY number"
         numbers = self._database.step_rows(query, (after,))
         return self._find(f"{where} AND number <= ? ORDER BY number", after, *numbers[-1]) if numbers else []
 
     def _find(self, where: str, *values: object) -> list[JournalRow]:
-        where = f"is_settled = 0 AND {where}"
-        numbers = self._database.column(f"SELECT number FROM access_journal WHERE {where}", values)
+        where = f"is_settled <> 1 AND {where}"  # also a damaged value
+        numbers = self._row_sums.checked_keys(where, *values)
         found = self._rows.find(where, *values, columns="number") if numbers else []
         opened = {number: parts for parts, number in found}
         return [
@@ -267,7 +292,8 @@ class AccessJournal:
                 if record is not None and record.kind == kind
             ]
             with self._database.transaction():
-                self._database.write_many("UPDATE access_journal SET pupil = ? WHERE number = ?", tags)
+                for tag, number in tags:
+                    self._row_sums.update("number = ?", number, pupil=tag)
             for _, number in tags:
                 self._cache.remove(number)
             yield
@@ -317,13 +343,13 @@ class AccessJournal:
 
     def set_logged(self, numbers: Sequence[int]) -> None:
         """Mark rows so that `clear` destroys them. For logged rows, call this in the same transaction."""
-        command = "UPDATE access_journal SET is_settled = 1, repeated = NULL WHERE number = ?"
-        self._database.write_many(command, [(number,) for number in numbers])
+        self._row_sums.update_each(numbers, is_settled=1, repeated=None)
         for number in numbers:
             self._cache.remove(number)
 
     def clear(self) -> Steps[None]:
         """Destroy the rows that are in the log now. After an error, call again."""
+        self._check_logged()
         yield from self._rows.destroy_in_steps("is_settled = 1", primary_key="number")
 
     def entry_made_ms(self) -> int | None:
@@ -340,7 +366,11 @@ class AccessJournal:
         if record.fields.get("type") == "erase":
             due = day_number(datetime.date.fromisoformat(record.fields["deadline"]))
             school = self._keys.school_tag(record.pseudonym, _ERASING)
-            self._database.insert("erasure_asked", act=record.hash, due=due, school=school)
+            self._erasure_sums.insert(act=record.hash, due=due, school=school)
+
+    def has_erasures(self) -> bool:
+        """Return whether a request to erase was not carried out yet."""
+        return self._database.row("SELECT 1 FROM erasure_asked LIMIT 1") is not None
 
     def erasures_asked(self) -> list[bytes]:
         """Return the hashes of all requests to erase that were not carried out yet."""
@@ -357,7 +387,8 @@ class AccessJournal:
         acts = filter(None, map(find, untagged))
         if rows := [(self._keys.school_tag(act.pseudonym, _ERASING), act.hash) for act in acts]:
             with self._database.transaction():
-                self._database.write_many("UPDATE erasure_asked SET school = ? WHERE act = ?", rows)
+                for school, act in rows:
+                    self._erasure_sums.update("act = ?", act, school=school)
 
     def erasures_due(self, day: int) -> Iterator[bytes]:
         """Yield the requests to erase whose deadline is ``day`` or earlier."""
@@ -368,7 +399,7 @@ class AccessJournal:
         """Postpone to ``day`` all erasures that are due earlier, and commit the change."""
         if any(self.erasures_due(day - 1)):
             with self._database.transaction():
-                self._database.write("UPDATE erasure_asked SET due = ? WHERE due < ?", (day, day))
+                self._erasure_sums.update("due < ?", day, due=day)
 
     def forget_erasure(self, act: bytes) -> None:
         """Delete a request to erase durably, because it was carried out or taken back."""
@@ -389,9 +420,11 @@ class AccessJournal:
         """Store a request that a colleague must confirm by ``last_day``."""
         key = request.arguments.get("key")
         tag = self._tag(key, "unconfirmed") if isinstance(key, bytes) else None
-        parts = (request.raw, request.signature)
+        sealed = self._unconfirmed.seal((request.raw, request.signature))
         asker = self._tag(request.key, "asker")
-        self._unconfirmed.add(parts, request=request.id, last_day=last_day, new_key=tag, asker=asker)
+        self._unconfirmed_sums.insert(
+            request=request.id, last_day=last_day, new_key=tag, asker=asker, **sealed
+        )
 
     def unconfirmed(self, prefix: bytes, day: int) -> list[tuple[Envelope, int]]:
         """Return each request with this id prefix that awaits confirmation on ``day``, and its deadline."""
@@ -411,10 +444,11 @@ class AccessJournal:
         return [(parse_envelope(*parts), last_day) for parts, last_day in rows]
 
     def expire_unconfirmed(self, request: bytes) -> None:
-        self._database.write("UPDATE unconfirmed SET last_day = -1 WHERE request = ?", (request,))
+        self._unconfirmed_sums.update("request = ?", request, last_day=-1)
 
     def clear_unconfirmed(self, day: int) -> Steps[None]:
         """Destroy the requests that were confirmed or have waited too long."""
+        self._unconfirmed_sums.checked_keys("last_day < ?", day)
         yield from self._unconfirmed.destroy_in_steps("last_day < ?", day, primary_key="request")
 
     def _stored_visits(self, tag: bytes) -> tuple[Visits, tuple[int, bytes] | None]:

@@ -52,7 +52,7 @@ def compare_with_node(session: Session) -> None:
     wanted = reading_rights(session, keys, session.signer.public_key).kinds
     given = {kind for giver in missing.givers for kind in reading_rights(session, keys, giver).kinds}
     is_backup = BACKUP in missing.givers
-    has_gaps = not (is_backup or wanted <= given) or _lacks_latest(session, of_all_keys=is_backup)
+    has_gaps = not (is_backup or wanted <= given) or lacks_latest(session, of_all_keys=is_backup)
     queued = missing.waiting if has_gaps else missing.queued
     MISSING.write(session.store, replace(missing, unchecked=frozenset(), givers=frozenset(), queued=queued))
 
@@ -63,7 +63,7 @@ def compare_if_online(session: Session) -> None:
         compare_with_node(session)
 
 
-def _lacks_latest(session: Session, *, of_all_keys: bool) -> bool:
+def lacks_latest(session: Session, *, of_all_keys: bool) -> bool:
     """Return whether this computer lacks the last entry of any of the school's staff keys.
 
     Colleagues do not send entries that this key may not read, so those count only if ``of_all_keys`` is set.

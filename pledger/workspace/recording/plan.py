@@ -195,7 +195,7 @@ def make_plan(
     """
     confirmed = {*confirmed, FACT_WITHDRAWN} if again else confirmed
     is_online = bool(drafts) and not offline and (dry_run or flush_outbox(session))
-    other_stays = OtherStays(session)
+    other_stays = OtherStays(session, drafts, is_online=is_online)
     drafts, judged_here = other_stays.sort_out(drafts)
     records: Sequence[Record] = LazyRecords(drafts, os.urandom)
     of_node = fetch_verdicts(session, drafts, records) if is_online else None
