@@ -96,7 +96,7 @@ def test_an_era_that_nobody_would_copy_is_refused_until_a_vote_makes_room(
         "draft",
     )
     for voter in ("centre", "sport"):
-        say("agency", "sign", "draft", "--dir", voter, "-o", f"{voter}.sig")
+        say("agency", "sign", "--yes", "draft", "--dir", voter, "-o", f"{voter}.sig")
     say("agency", "post", "draft", "centre.sig", "sport.sig", "--dir", "centre")
     wait_for(Path("district/roster/2.json").exists)
     say("repair", *HERE, "--root-key", "new.key", "--yes")
@@ -123,7 +123,7 @@ def test_no_command_changes_a_file_for_an_era_too_many(
     monkeypatch.setattr(ERAS_MAX, 2)
     for words in (
         (*REPAIR, "--dry-run"),
-        (*REPAIR, "--rotate", "node", "-o", "draft"),
+        (*REPAIR, "--rotate", "node", "-o", "another draft"),
         ("repair", *HERE, "--reason", "key_stolen", "--yes"),
         ("agency", "post", "signed", *HERE),
         ("node", "restore", *HERE, *ROOT_KEY, "--new-keys", "--yes"),
@@ -181,7 +181,7 @@ def test_a_key_with_too_many_grants_is_named_before_any_is_renewed(
     assert "new key" in say("staff", "grant", veteran, *rights, *days, *HERE, code=4)
     renew = ("staff", "renew", "--until", "2099-06-01", "--yes", *HERE)
     assert f"{veteran}. Admit their holders with new keys" in say(*renew, code=4)
-    say("staff", "revoke", veteran, *HERE)
+    say("staff", "revoke", "--yes", veteran, *HERE)
     wait_published(district)
     assert len(ask(*renew)["renewed"]) == 1
 
@@ -197,7 +197,7 @@ def test_a_ledger_too_large_for_a_zip_goes_into_a_folder(
     say(*export, "out/dossier.zip")
     before = files_in(Path("out"))
     monkeypatch.setattr(f"pledger.audit.{limit}", 1)
-    assert "export the ledger to a folder" in say(*export, "out/dossier.zip", code=2)
+    assert "export the ledger to a folder" in say(*export, "out/larger.zip", code=2)
     assert files_in(Path("out")) == before
     say(*export, "folder")
     say("verify", "folder", "--ledger", district.world.ledger_id.hex())
