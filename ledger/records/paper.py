@@ -12,6 +12,7 @@ action        arguments                                    record
 ``slip``      ``{pseudonym, key, slip_signature, holder,   ``family_key``, made by the agency
               scope, who}``
 ``end_slip``  ``{pseudonym, slip, reason}``                ends the newest ``family_key`` of the slip
+``disown``    ``{pseudonym, record}``                      withdraws a request that rests on a stolen key
 ============  ===========================================  ==============================================
 
 ``slip`` is the id of a slip. A form names the unopened slip of its signer, or no slip ("").
@@ -19,6 +20,9 @@ action        arguments                                    record
 One member of staff may enter an objection or restriction, and may end a slip. All other requests need a
 second member, who signs ``confirm`` over the id of the first request. So no clerk alone speaks for a family,
 or for a whole class.
+
+A request that rests on a stolen key is *suspect*. One member of staff may disown it. A form that asks for the
+same replaces it, however long ago the family has signed.
 """
 
 from __future__ import annotations
@@ -31,6 +35,7 @@ from ledger.errors import LedgerError, Malformed
 from ledger.records.family import ACTIONS, LAST_YEAR, RequestedRecord, act_fault
 from ledger.records.record import Record
 from ledger.records.requests import (
+    DISOWN,
     KEY_KIND,
     PAPER,
     Envelope,
@@ -40,8 +45,10 @@ from ledger.records.requests import (
     second_of,
     slip_number,
     slip_of,
+    wish_in,
 )
 from ledger.records.rights import SLIP_DOMAIN, has_full_rights, may_take_back_on_paper, needs_confirmation
+from ledger.schema.vocabulary import KEY_STOLEN
 from ledger.sentence import Sentence
 
 ON_PAPER = ("dispute", "restrict", "allow", "erase", "withdraw")
@@ -58,7 +65,7 @@ CLOCKS_APART_MS = 10 * 60 * 1000
 NUMBER_DIGITS = 8
 """Number of hex digits of a request's id that one member of staff gives the colleague who confirms it."""
 NEEDS_CONFIRMATION = Sentence("a second member of staff must confirm this request")
-_REASONS = ("decision_changed", "court")
+_REASONS = ("decision_changed", "court", KEY_STOLEN)
 """Reasons for which staff can end a slip. "Misfiled" is not among them, because the content of misfiled
 records is destroyed."""
 
@@ -78,7 +85,7 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
         second = second_of(record)
         if second is not None:
             _check_second(first, second)
-        act = paper_act(first, held.including_ended, second)
+        act = paper_act(first, held.including_ended, second, _replaced_by(record, first, held))
     except LedgerError as error:
         return Sentence("{problem}", error)
     is_said = (
@@ -93,12 +100,34 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
     return NEEDS_CONFIRMATION if second is None and needs_confirmation(first, act.kind, act.fields) else ""
 
 
+def _replaced_by(record: Record, first: Envelope, held: PortfolioRecords) -> bytes | None:
+    """Return the hash of the request that the form in ``record`` enters again, or None.
+
+    Only the node knows which keys were stolen, and a proof of erasure lacks the replaced request.
+    """
+    action, _ = wish_in(first)
+    old = held.known.get(record.supersedes or b"")
+    is_same = old is None or (old.request is not None and wish_in(envelope_of(old)) == wish_in(first))
+    return record.supersedes if first.name == PAPER and action != "withdraw" and is_same else None
+
+
+def suspect_twin(first: Envelope, held: PortfolioRecords) -> bytes | None:
+    """Return the hash of a live, suspect request that asks for the same as the form ``first``, or None."""
+    if first.name != PAPER or not held.stolen:
+        return None
+    twins = (act for act, asked in held.acts() if act.hash in held.live and wish_in(asked) == wish_in(first))
+    return next((act.hash for act in twins if held.is_suspect(act)), None)
+
+
 def _conflict_with_earlier_acts(record: Record, first: Envelope, held: PortfolioRecords) -> str:
     """Return how a staff request repeats an earlier act, or withdraws one that it may not; "" if neither."""
     others = [(other, asked) for other, asked in held.acts() if other.hash != record.hash]
     if any(asked.id == first.id for _, asked in others):
         return Sentence("this staff request has already been used for another record")
-    if first.name == PAPER and any(scan_of(other) == scan_of(record) for other, _ in others):
+    if _replaced_by(record, first, held):
+        return ""
+    sound = (other for other, _ in others if not held.is_suspect(other))
+    if first.name == PAPER and any(scan_of(other) == scan_of(record) for other in sound):
         return Sentence("this form is recorded already: the family must sign a new one")
     taken_back = held.live.get(record.supersedes or b"") if first.name == PAPER else None
     if taken_back is not None and not may_take_back_on_paper(taken_back, held):
@@ -110,20 +139,27 @@ def _conflict_with_earlier_acts(record: Record, first: Envelope, held: Portfolio
     return ""
 
 
-def paper_act(first: Envelope, held: PortfolioRecords, second: Envelope | None = None) -> RequestedRecord:
+def paper_act(
+    first: Envelope, held: PortfolioRecords, second: Envelope | None = None, replaces: bytes | None = None
+) -> RequestedRecord:
     """Build the record that the signed staff request ``first`` asks for on a family's behalf.
 
     The request enters a paper form, or registers or cancels a slip.
 
-    ``second`` is the colleague's confirmation. The record has the date of the last signature. Raises
-    `Malformed` if no record can be made, with the reason.
+    ``second`` is the colleague's confirmation. The record has the date of the last signature. ``replaces``
+    is a form's `suspect_twin`. Raises `Malformed` if no record can be made, with the reason.
     """
     if first.name not in _MAKE:
         raise Malformed("{action} is not an action that staff can request", repr(first.name))
     last = first if second is None else second
     if last.day.year > LAST_YEAR:
         raise Malformed("the request is dated after the year {year}", LAST_YEAR)
-    return _MAKE[first.name](first, held, last)
+    act = _MAKE[first.name](first, held, last)
+    if replaces:
+        return act._replace(supersedes=replaces)
+    if first.name == PAPER:
+        _check_signed_on(first.arguments["signed_on"], first)
+    return act
 
 
 def pseudonym_of(request: Envelope) -> bytes:
@@ -174,11 +210,11 @@ def _record_of_form(first: Envelope, held: PortfolioRecords, last: Envelope) -> 
             "action": str(name),
             "arguments": dict(arguments),
             "scan": bytes(scan),
-            "signed_on": str(signed_on),
+            "signed_on": str(),
             "slip": str(slip),
             **rest,
         } if not rest and name in ON_PAPER and len(scan) == HASH_BYTES:
-            _check_signed_on(signed_on, first)
+            pass
         case _:
             raise Malformed(
                 'invalid "paper" request: expected {pseudonym, action, arguments, scan, signed_on, slip}'
@@ -266,6 +302,17 @@ def _end_slip(first: Envelope, held: PortfolioRecords, _: Envelope) -> Requested
     raise Malformed('invalid "end_slip" request: expected {pseudonym, slip, reason}')
 
 
-_MAKE = {PAPER: _record_of_form, "slip": _record_of_slip, "end_slip": _end_slip}
+def _disown(first: Envelope, held: PortfolioRecords, _: Envelope) -> RequestedRecord:
+    """Build the record that ends a family's request. The node checks that the request is suspect."""
+    match first.arguments:
+        case {"pseudonym": bytes(), "record": bytes(name), **rest} if not rest:
+            act = ACTIONS["withdraw"](replace(first, arguments={"record": name}), held, None)
+            if act is None:
+                raise Malformed("there is no such request, or it has been withdrawn")
+            return act._replace(fields={"reason_code": KEY_STOLEN}) if act.supersedes else act
+    raise Malformed('invalid "disown" request: expected {pseudonym, record}')
+
+
+_MAKE = {PAPER: _record_of_form, "slip": _record_of_slip, "end_slip": _end_slip, DISOWN: _disown}
 STAFF_ACTIONS = tuple(_MAKE)
 """Actions that staff can ask the node to record."""

@@ -33,6 +33,8 @@ MS_PER_DAY = 86_400_000
 KEY_KIND = "family_key"
 PAPER = "paper"
 """Name of the request by which staff enter a form that the family signed."""
+DISOWN = "disown"
+"""Name of the request by which staff end a family's request that rests on a stolen key."""
 SLIP_NUMBER_DIGITS = 10
 """Decimal digits of a slip's number, which people read out and compare."""
 
@@ -270,8 +272,15 @@ class PortfolioRecords:
 
     def is_stolen(self, key: Record) -> bool:
         """Return whether a family's key descends from an access slip that a stolen staff key registered."""
-        slip = self.printed(slip_of(key)) if self.stolen else None
-        return slip is not None and slip.hash in self.stolen
+        return self._is_slip_stolen(slip_of(key))
+
+    def is_suspect(self, act: Record) -> bool:
+        """Return whether a stolen staff key has entered or confirmed a request, or printed its slip."""
+        return act.hash in self.stolen or (act.request is not None and self._is_slip_stolen(named_slip(act)))
+
+    def _is_slip_stolen(self, slip: str) -> bool:
+        printed = self.printed(slip) if self.stolen else None
+        return printed is not None and printed.hash in self.stolen
 
     def acts(self) -> Iterator[tuple[Record, Envelope]]:
         """Yield each record, current or not, that a family's or staff's request created, with the request."""
@@ -321,6 +330,14 @@ def named_slip(act: Record) -> str:
     """
     slip = (act.request or {}).get("slip") or envelope_of(act).arguments.get("slip")
     return slip if type(slip) is str else ""
+
+
+def wish_in(asked: Envelope) -> tuple[str, Mapping[str, Any]]:
+    """Return the action and the arguments of what a family asks for, with its slip or on paper."""
+    match asked.arguments:
+        case {"action": str(action), "arguments": dict(arguments)} if asked.name == PAPER:
+            return action, arguments
+    return asked.name, asked.arguments
 
 
 def slip_number(slip: str) -> str:

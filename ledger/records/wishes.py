@@ -67,7 +67,7 @@ def erased_on(
 
     The result maps record hashes to days (ISO). A day is "" until every parent with a slip has asked. The
     requests with the hashes in ``suspended`` hide their records, but count for no parent: the node may have
-    forgotten that they were taken back.
+    forgotten that they were taken back. So do the forms that a stolen staff key has entered or confirmed.
     """
     held = portfolio_records(portfolio)
     asked = dict[tuple[str, str], list[Record]]()
@@ -79,7 +79,8 @@ def erased_on(
         for name in held.erasable[group]:
             groups_of[name] = (*groups_of.get(name, ()), group)
     days = dict[tuple[tuple[str, str], ...], str]()
+    uncounted = held.stolen | suspended
     for groups in set(groups_of.values()):
-        counted = [act for group in groups for act in asked[group] if act.hash not in suspended]
+        counted = [act for group in groups for act in asked[group] if act.hash not in uncounted]
         days[groups] = destroyed_on(counted, held, today) if counted else ""
     return {name: days[groups] for name, groups in groups_of.items()}

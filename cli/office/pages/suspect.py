@@ -1,37 +1,26 @@
-"""Lists what was signed with a stolen key, and signs a list again once a clerk has checked it.
-
-Signing again is a correction with the same values. Withdrawing the list and importing it again would lose the
-records that the node no longer accepts as new, and would tell the families that they were a mistake.
-"""
+"""Lists all that a stolen key has done, and lets staff keep or undo the ticked items."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
-from cli.office.pages.signed import changeable_list_in, digest_of, label_of, suspect_in
-from cli.office.pages.signing import OUT_OF_DATE, SigningTexts, propose_corrections, refusal_text
-from cli.office.parts.entries import SignedList, suspect_lists
-from cli.office.parts.fields import titled_line
-from cli.office.web.errors import refuse
-from cli.office.web.responses import Answer, PageRequest, page
-from cli.office.web.routes import Job, Routes
+from cli.office.pages.signing import OUT_OF_DATE, SigningTexts, left_out_texts, propose_corrections
+from cli.office.parts.suspect import BUTTONS, groups_of, may_decide
+from cli.office.web.errors import describe_error, refuse
+from cli.office.web.render import day
+from cli.office.web.responses import Answer, GoTo, Message, PageRequest, in_address, page
+from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
-from ledger.records.portfolio import record_identity
-from ledger.records.record import Record
-from ledger.records.requests import KEY_KIND
-from ledger.records.state import Use
-from ledger.schema.record_types import is_withdrawal
-from pledger.errors import ListRefused
-from pledger.i18n import say
-from pledger.spoken import spoken
+from pledger.i18n import say, translated
+from pledger.protocol.messages import ProblemAnswer, is_refusal
+from pledger.workspace.after_theft.decisions import corrections_for, settle
+from pledger.workspace.after_theft.findings import Choice, Finding, choices_for, find_suspect, is_incomplete
 from pledger.workspace.catch_up import catch_up_or_raise
-from pledger.workspace.model.pupil import Pupil, in_order
-from pledger.workspace.recording.checks import DOUBTS
-from pledger.workspace.recording.corrections import DEFAULT_REASON, Correction, Corrector, check_corrections
+from pledger.workspace.colleagues.thefts import fetch_thefts
 from pledger.workspace.reports.gaps import find_gaps
 from pledger.workspace.reports.topics import kinds_of_topic
 from pledger.workspace.reports.view import WorkspaceView
-from pledger.workspace.store.thefts import THEFTS
+from pledger.workspace.sync.family_news import fetch_family_news
 from pledger.workspace.sync.session import Session
 
 routes = Routes()
@@ -39,71 +28,73 @@ routes = Routes()
 
 @routes.get("suspect")
 def show_suspect(office: Office, _: PageRequest) -> Answer:
-    """Show the suspect lists that are still to be checked, and the withdrawals and slips of stolen keys."""
+    """Show each open finding with its person, and with the values before and after."""
     view = office.view()
-    records = [record for stored in view.entries(view.history.suspect) for record in stored.records]
-    slips = {record.pseudonym for record in records if record.kind == KEY_KIND}
     return page(
         "suspect.html",
-        lists=suspect_lists(view),
+        groups=groups_of(view, find_suspect(view)),
+        buttons=BUTTONS,
         gaps=find_gaps(view, view.register.pupils.values(), kinds_of_topic(view.record_schema, "")),
-        is_unasked=any(map(view.shown_in, THEFTS.read(view.store).unasked(view.index))),
-        has_leavings=any(
-            record.kind == "transfer" and view.history.allows(record, Use.READ) for record in records
-        ),
-        withdrawn=list(_still_withdrawn(view, records)),
-        with_stolen_slip=in_order(filter(None, map(view.register.with_pupil, slips))),
+        is_incomplete=is_incomplete(view),
     )
 
 
-def _still_withdrawn(view: WorkspaceView, records: Sequence[Record]) -> Iterator[tuple[Pupil | None, str]]:
-    """Yield pupil and description for each withdrawal in ``records``, unless its fact is recorded again."""
-    schema = view.record_schema
-    for withdrawal in (record for record in records if is_withdrawal(record.fields)):
-        pupil = view.register.with_pupil(withdrawal.pseudonym)
-        old = view.history.find(withdrawal.pseudonym, withdrawal.supersedes or b"")
-        live = {record_identity(schema, record) for record in view.about(pupil)} - {None} if pupil else ()
-        if old is None:
-            yield pupil, spoken("title", withdrawal.kind)
-        elif record_identity(schema, old.record) not in live:
-            yield pupil, titled_line(old.record, schema)
-
-
-@routes.post("signed/{list}/checked", changeable_list_in)
-def sign_again(office: Office, request: PageRequest, chosen: SignedList) -> Job:
-    """Propose to sign a list's suspect records again, if the page has shown them all."""
+@routes.post("suspect")
+def decide(office: Office, request: PageRequest) -> Job:
+    """Carry out a choice for the ticked findings. Records are shown for signing first."""
+    ticked = set(request.texts("item"))
+    choice = next((choice for choice in BUTTONS if choice == request.text("choice")), None)
+    if not (ticked and choice):
+        return refuse(say("Tick at least one row."))
     session = yield say("Contacting the server")
-    catch_up_or_raise(session)  # hides the records that families have asked to erase
+    catch_up_or_raise(session)
+    if error := fetch_thefts(session):
+        raise error
     view = WorkspaceView(session.workspace, session.store)
-    suspect = suspect_in(view, chosen)
-    if request.text("shown") != digest_of(suspect):
+    findings = [finding for finding in find_suspect(view) if in_address(finding.id) in ticked]
+    if len(findings) < len(ticked):
         return refuse(say(OUT_OF_DATE))
-    corrector = Corrector(session)
-    corrections = [corrector.sign_again(record, DEFAULT_REASON, label_of(view, record)) for record in suspect]
-    corrections, refusals = _acceptable(session, corrections)
-    if not corrections:
-        return refuse(*refusals or [say("This list has no suspect record left to sign.")])
-    note = say(
-        "You vouch for {count} record: it is signed again with your key, and with the same values. Earlier "
-        "links, certificates and award files with it stay invalid, so give out new ones.",
-        len(corrections),
-        plural="You vouch for {count} records: they are signed again with your key, and with the same "
-        "values. Earlier links, certificates and award files with them stay invalid, so give out new ones.",
+    if not all(may_decide(view, finding) and choice in choices_for(finding) for finding in findings):
+        return NOT_OFFERED
+    batch = corrections_for(session, findings, choice)
+    left_out = {record.hash for record, _ in batch.left_out}
+    findings = [finding for finding in findings if finding.id not in left_out]
+    if not (batch.corrections or batch.left_out):
+        return GoTo("suspect", _settle_all(session, findings, choice))
+    return propose_corrections(
+        office,
+        session,
+        SigningTexts(translated(BUTTONS[choice]), "suspect"),
+        batch.corrections,
+        *left_out_texts(session, batch),
+        then=lambda session: [settle(session, finding, choice) for finding in findings],
     )
-    shown = SigningTexts(say("Sign again without a change"), "suspect", chosen.title)
-    return propose_corrections(office, session, shown, corrections, note, *refusals)
 
 
-def _acceptable(session: Session, corrections: Sequence[Correction]) -> tuple[list[Correction], list[str]]:
-    """Leave out the pupils whose records the node refuses now; return the rest, and the reasons."""
-    try:
-        check_corrections(session, corrections, confirmed=DOUBTS, needs_node=True)
-    except ListRefused as error:
-        refused = {problem.pseudonym: problem for problem in error.problems}
-        notes = [
-            say("The records of {name} stay suspect. {reason}", name=pupil.name, reason=refusal_text(problem))
-            for pseudonym, problem in refused.items()
-            if (pupil := session.register.with_pupil(pseudonym))
-        ]
-        return [correction for correction in corrections if correction.old.pseudonym not in refused], notes
-    return list(corrections), []
+def _settle_all(session: Session, findings: Sequence[Finding], choice: Choice) -> Message:
+    """Settle some findings; return a message that names those that are refused, or wait for a colleague."""
+    notes = list[str]()
+    for finding in findings:
+        pupil = session.register.with_pupil(finding.pseudonym)
+        name = pupil.name if pupil else ""
+        try:
+            entered = settle(session, finding, choice)
+        except ProblemAnswer as answer:
+            if not is_refusal(answer.problem.status):
+                raise
+            notes.append(
+                say("Left out for {pupil}: {reason}", pupil=name, reason=describe_error(answer).text)
+            )
+            continue
+        if entered and entered.number:
+            text = say(
+                "The request for {name} stays on this page until a colleague confirms it. They must enter "
+                "the number {number} under “Confirm a request” by {until}.",
+                name=name,
+                number=entered.number,
+                until=day(entered.until),
+            )
+            notes.append(text)
+    fetch_family_news(session)  # records may be hidden or disputed no longer
+    fetch_thefts(session)
+    return Message(" ".join(notes), "wait") if notes else Message(say("Saved."))

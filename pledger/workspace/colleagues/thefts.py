@@ -1,4 +1,4 @@
-"""Learns from the node which of the school's keys were stolen, and which records are suspect.
+"""Learns from the node which of the school's keys were stolen, and what they have done.
 
 The node's word is taken, because it is the node that withholds suspect records from outsiders. A false alarm
 costs a clerk's check. Reading the revocations in the log instead would make every office check the whole log.
@@ -11,16 +11,20 @@ from dataclasses import replace
 from functools import partial
 
 from ledger.errors import LedgerError, Malformed, VerificationError
+from ledger.records.rights import is_kept_by
+from pledger.i18n import say
 from pledger.news import News
+from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Unreachable
-from pledger.protocol.refetch import Suspects, ask_suspects
+from pledger.protocol.refetch import SuspectAct, Suspects, ask_suspect_acts, ask_suspects
 from pledger.workspace.colleagues.completeness import queue_pupils
-from pledger.workspace.store.thefts import THEFTS, Thefts
+from pledger.workspace.colleagues.names import set_names_back
+from pledger.workspace.store.thefts import THEFTS, Thefts, checked_ids
 from pledger.workspace.sync.session import Session
 
 
 def fetch_thefts(session: Session) -> LedgerError | None:
-    """Find the suspect entries on this computer; return the error if the node gives no valid answer.
+    """Find the suspect entries and acts; return the error if the node gives no valid answer.
 
     When a key is newly reported, the user is told, and all pupils are queued for download: a thief's entries
     are not on the school's computers.
@@ -28,9 +32,10 @@ def fetch_thefts(session: Session) -> LedgerError | None:
     try:
         answer = session.ask(partial(ask_suspects, session.workspace.settings.unit, ()))
         thefts = _with_new_entries(session, _note_keys(session, answer))
+        THEFTS.refresh(session.store, thefts)
+        THEFTS.refresh(session.store, _with_acts(session, thefts))
     except (Unreachable, ProblemAnswer, Malformed, VerificationError) as error:
         return error
-    THEFTS.refresh(session.store, thefts)
     return None
 
 
@@ -44,16 +49,25 @@ def fetch_suspect(session: Session, records: Collection[bytes]) -> frozenset[byt
 def _note_keys(session: Session, answer: Suspects) -> Thefts:
     """Store the stolen keys, and act on the new ones. Return what is still known about their entries."""
     before = THEFTS.read(session.store)
-    new = [stolen for stolen in answer.keys if stolen.key not in before.keys]
-    thefts = replace(before, keys=frozenset(stolen.key for stolen in answer.keys))
+    readable = frozenset(stolen.key for stolen in answer.keys if stolen.is_readable)
+    thefts = replace(
+        before,
+        keys=frozenset(stolen.key for stolen in answer.keys),
+        since_ms={stolen.key: stolen.since_hour * HOUR_MS for stolen in answer.keys},
+        downloaded=readable,
+    )
     with session.store.writing():  # a key is never stored without its news
         THEFTS.refresh(session.store, thefts)
-        if any(stolen.is_readable for stolen in new):
+        set_names_back(session)
+        if readable - before.downloaded:
             queue_pupils(session, session.settled.all_pseudonyms())
-        if new:
+        if thefts.keys - before.keys:
             session.screen.tell(News(code="key.stolen"))
-    return (
-        thefts if answer.revision == before.revision else Thefts(keys=thefts.keys, revision=answer.revision)
+    if answer.revision == before.revision:
+        return thefts
+    nothing = frozenset[bytes]()
+    return replace(
+        thefts, revision=answer.revision, suspect=nothing, trusted=nothing, acts=(), pupils=nothing
     )
 
 
@@ -70,3 +84,27 @@ def _with_new_entries(session: Session, thefts: Thefts) -> Thefts:
     suspect = {samples[name] for name in fetch_suspect(session, samples) & samples.keys()}
     trusted = set(samples.values()) - suspect
     return replace(thefts, suspect=thefts.suspect | suspect, trusted=thefts.trusted | trusted)
+
+
+def _with_acts(session: Session, thefts: Thefts) -> Thefts:
+    """Ask about each pupil once, and again while an act is open: a colleague may have dealt with it.
+
+    A revoked key adds no acts. The pupils go by pseudonym, because the register's order would name them.
+    """
+    if not thefts.keys:
+        return thefts
+    unit = session.workspace.settings.unit
+    checked = checked_ids(session.store)
+    pupils = {pseudonym for pseudonym in session.settled.all_pseudonyms() if is_kept_by(pseudonym, unit)}
+    asked = (pupils - thefts.pupils) | {act.pseudonym for act in thefts.acts if act.id not in checked}
+    acts: list[SuspectAct] = [act for act in thefts.acts if act.pseudonym not in asked]
+    with session.screen.progress() as progress:
+        for done, pseudonym in enumerate(sorted(asked), start=1):
+            try:
+                acts += session.ask(partial(ask_suspect_acts, pseudonym))
+            except ProblemAnswer as answer:
+                if answer.problem.code != "record.scope":
+                    raise
+                return thefts  # only a clerk acts for families
+            progress(say("Checking families' forms and slips"), done, len(asked))
+    return replace(thefts, acts=tuple(acts), pupils=thefts.pupils | asked)

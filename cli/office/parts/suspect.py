@@ -1,0 +1,190 @@
+"""Puts what a stolen key has done into words, and into groups on which staff decide together."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from cli.office.parts.entries import lists_with
+from cli.office.parts.fields import full_line, titled_line
+from cli.office.web.render import day
+from cli.office.web.responses import in_address
+from ledger.records.record import Record
+from ledger.records.requests import slip_number
+from ledger.records.state import Use
+from ledger.sentence import Sentence
+from pledger.i18n import say, translated
+from pledger.protocol.refetch import SuspectAct
+from pledger.workspace.after_theft.findings import Choice, Finding, SuspectName, SuspectRecord, choices_for
+from pledger.workspace.families.forms import describe_wish
+from pledger.workspace.model.pupil import Pupil, by_name
+from pledger.workspace.reports.view import WorkspaceView
+
+BUTTONS: Mapping[Choice, Sentence] = {
+    "keep": Sentence("Keep"),
+    "undo": Sentence("Undo"),
+    "earlier": Sentence("Keep the earlier suspect version"),
+    "done": Sentence("Done"),
+}
+_SECTIONS: Mapping[str, tuple[Sentence, Sentence]] = {
+    "name": (
+        Sentence("Changes of names"),
+        Sentence(
+            "The register has the name under “Before” again. It gets the other one only if you keep it."
+        ),
+    ),
+    "request": (
+        Sentence("Families' requests"),
+        Sentence(
+            "Look for the signed form, or ask the family. Until you decide, the requests stay in force, but "
+            "no record is destroyed."
+        ),
+    ),
+    "consent": (
+        Sentence("Permissions for other agencies"),
+        Sentence(
+            "These permissions show nothing any more. If a family wants one, enter its form again on the "
+            "person's page."
+        ),
+    ),
+    "lifted": (
+        Sentence("Withdrawn requests"),
+        Sentence("These requests are not in force now. Undo the withdrawal unless the family has signed it."),
+    ),
+    "slip": (
+        Sentence("Slips"),
+        Sentence(
+            "These slips no longer work. If the family has no other slip, open the person's page, press "
+            "“Slip”, and choose “The slip was lost”."
+        ),
+    ),
+    "link": (
+        Sentence("Links of certificates"),
+        Sentence(
+            "These links no longer work. If a person needs the certificate, make a new one on their page. A "
+            "diploma has to be signed again for that."
+        ),
+    ),
+}
+"""The title and the advice of each group that is no signed list."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SuspectRow:
+    """A finding in words."""
+
+    id: str
+    pupil: Pupil | None
+    before: str
+    after: str
+    earlier: Sequence[str] = ()
+    """The suspect versions between `before` and `after`, the oldest first."""
+    page: str = ""
+    """The path of the page on which the record can be corrected."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SuspectGroup:
+    """The findings of a signed list, or of one sort, that have the same choices."""
+
+    title: str
+    advice: str = ""
+    time_ms: int = 0
+    choices: Sequence[Choice]
+    """Empty if the user's key may not decide."""
+    rows: Sequence[SuspectRow]
+
+
+def may_decide(view: WorkspaceView, finding: Finding) -> bool:
+    """Return whether the user's key may keep and undo a finding."""
+    if isinstance(finding, SuspectRecord):
+        return view.offers.may_change([finding.sound or [finding.record, *finding.earlier][-1]])
+    return view.offers.includes("give_names" if isinstance(finding, SuspectName) else "act_for_family")
+
+
+def groups_of(view: WorkspaceView, findings: Sequence[Finding]) -> list[SuspectGroup]:
+    """Return the groups: names and what was done for families, then the signed lists, the newest first."""
+    lists = lists_with(view, {found.entry_id for found in findings if isinstance(found, SuspectRecord)})
+    paths = {bytes.fromhex(entry): signed.path for signed in lists for entry in signed.entries}
+    pupils = {pupil.pseudonym: pupil for pupil in (*view.register.withdrawn, *view.register.pupils.values())}
+    rows = dict[str, dict[tuple[Choice, ...], list[SuspectRow]]]()
+    for finding in findings:
+        section = paths[finding.entry_id] if isinstance(finding, SuspectRecord) else _section_of(finding)
+        choices = choices_for(finding) if may_decide(view, finding) else ()
+        row = _row_of(view, finding, pupils.get(finding.pseudonym))
+        rows.setdefault(section, {}).setdefault(choices, []).append(row)
+    groups = [
+        SuspectGroup(title=translated(title), advice=translated(advice), choices=choices, rows=_sorted(some))
+        for section, (title, advice) in _SECTIONS.items()
+        for choices, some in rows.get(section, {}).items()
+    ]
+    return groups + [
+        SuspectGroup(title=signed.title, time_ms=signed.time_ms, choices=choices, rows=_sorted(some))
+        for signed in lists
+        for choices, some in rows.get(signed.path, {}).items()
+    ]
+
+
+def _section_of(finding: SuspectName | SuspectAct) -> str:
+    if isinstance(finding, SuspectName):
+        return "name"
+    return "consent" if finding.action == "allow" else finding.sort.removeprefix("ended_")
+
+
+def _sorted(rows: Iterable[SuspectRow]) -> list[SuspectRow]:
+    return sorted(rows, key=lambda row: (by_name(row.pupil) if row.pupil else ("", ""), row.after))
+
+
+def _row_of(view: WorkspaceView, finding: Finding, pupil: Pupil | None) -> SuspectRow:
+    name = in_address(finding.id)
+    if isinstance(finding, SuspectName):
+        return SuspectRow(id=name, pupil=pupil, before=finding.change.before, after=finding.change.after)
+    if isinstance(finding, SuspectAct):
+        before, after = _act_texts(view, finding)
+        return SuspectRow(id=name, pupil=pupil, before=before, after=after)
+    record = finding.record
+    missing = say("not on this computer") if finding.lacks_sound else ""
+    has_page = pupil is not None and view.history.allows(record, Use.CORRECT)
+    return SuspectRow(
+        id=name,
+        pupil=pupil,
+        before=_record_text(view, finding.sound) if finding.sound else missing,
+        after=_record_text(view, record),
+        earlier=[_record_text(view, version) for version in reversed(finding.earlier)],
+        page=f"pupils/{in_address(record.pseudonym)}/record/{name}" if has_page else "",
+    )
+
+
+def _record_text(view: WorkspaceView, record: Record) -> str:
+    """Return all values of a record. An alias names the other person, and a reply the disputed record."""
+    fields = record.fields
+    if "other_pseudonym" in fields:
+        other = view.register.with_pupil(bytes.fromhex(fields["other_pseudonym"]))
+        person = f"{other.name}, {other.local_id}" if other else say("somebody who is not in the register")
+        return f"{titled_line(record, view.record_schema)}: {person}"
+    if record.kind == "reply" and "target" in fields:
+        about = _lines_of(view, record.pseudonym, [bytes.fromhex(fields["target"])])
+        return f"{titled_line(record, view.record_schema)}: {about}"
+    return full_line(record, view.record_schema)
+
+
+def _lines_of(view: WorkspaceView, pseudonym: bytes, hashes: Iterable[bytes]) -> str:
+    found = filter(None, (view.history.find(pseudonym, name) for name in hashes))
+    return "; ".join(titled_line(held.record, view.record_schema) for held in found)
+
+
+def _act_texts(view: WorkspaceView, act: SuspectAct) -> tuple[str, str]:
+    """Return what held before a suspect act, and what after it."""
+    records = _lines_of(view, act.pseudonym, act.records)
+    if act.sort == "link":
+        return "", say("A certificate with these records: {records}", records)
+    if act.sort in ("slip", "ended_slip"):
+        slip = say("Slip {number}", slip_number(act.slip))
+        return ("", slip) if act.sort == "slip" else (slip, say("cancelled on {day}", day(act.on)))
+    if act.action == "allow":
+        wish = say("Show records to another agency") + "."
+    else:
+        wish = f"{translated(describe_wish(act.action, act.arguments, {}))} {records}".strip()
+    if act.sort == "lifted":
+        return wish, say("withdrawn on {day}", day(act.on))
+    return "", f"{day(act.on)}: {wish}"

@@ -1,0 +1,1 @@
+"""Lists what a stolen key has done, and keeps or undoes each item."""
