@@ -2,31 +2,69 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 
 import pytest
 
 from node.service.file_inventory import REGISTRAR_KEY_FILE
 from pledger.workspace.colleagues.exchange import read_colleagues, write_colleagues
+from pledger.workspace.families.slips import make_certificate
 from tests.browser.family_steps import checked
-from tests.browser.office_window import Sit
-from tests.support.clerks import Clerk, sign_marks
+from tests.browser.office_window import OfficeWindow, Sit
+from tests.support.clerks import Clerk, live_records, sign_marks
+from tests.support.family_slips import slips_of
 from tests.support.operator_commands import say, write_secret
+from tests.support.pupil_changes import at_work, rename
 from tests.support.school_staff import joined, meet
+from tests.support.stolen_laptop import NOTHING_LEFT, WARNING, enter_form
 
 pytestmark = pytest.mark.slow
 
-ALYONA = "Сказкина Алёна"
+ALYONA, TIKHON = "Сказкина Алёна", "Небывалов Тихон"
 
 
-def test_the_honest_marks_end_on_a_green_certificate_and_the_false_ones_are_withdrawn(
-    sit: Sit, clerk: Clerk
-) -> None:
-    laptop, head = joined(clerk, "clerk", "laptop"), joined(clerk, "clerk", "head")
-    sign_marks(laptop, "Алгебра", 5, 4)
-    meet(laptop, clerk, head)
+def misuse(laptop: Clerk, clerk: Clerk) -> str:
+    """Do one thing of each sort with the laptop's key; return the link of a false certificate."""
+    sign_marks(laptop, "Алгебра", 5, 2)
+    rename(laptop, "7a-01", "Ева Чужая")
+    meet(laptop, clerk)
     write_colleagues(laptop.store, replace(read_colleagues(laptop.store), folder=""))  # out of the building
-    sign_marks(laptop, "Химия", 2, 2)
+    marks = {
+        (one.fields["subject_title"], one.fields["value"]): one
+        for one in live_records(laptop, "subject_result")
+    }
+    laptop.type("correct", marks["Физика", "3"].hash.hex(), "value=5", "--yes")
+    laptop.type("withdraw", marks["Физика", "4"].hash.hex(), "--reason=entered_in_error", "--yes")
+    with at_work(laptop) as session:
+        link = make_certificate(session, session.known_pupil("7a-01"), [marks["История", "4"].hash])
+    enter_form(laptop, "7a-01", "dispute", record=marks["История", "4"].hash, reason="wrong_fact")
+    enter_form(laptop, "7a-01", "restrict", scope="showing")
+    slips_of(laptop, "7a-02")
+    return link
+
+
+def decide(window: OfficeWindow, text: str, button: str, *, untick: str = "") -> None:
+    """Press a button below the table that has a text, after unticking a person's row."""
+    section = window.browser.driver.find_element("xpath", f"//section[contains(., '{text}')]")
+    if untick:
+        section.find_element("xpath", f".//tr[contains(., '{untick}')]//input").click()
+    window.go(section.find_element("xpath", f".//button[. = '{button}']").click)
+
+
+def photograph(window: OfficeWindow, name: str) -> None:
+    if folder := os.environ.get("PICTURES"):
+        driver = window.browser.driver
+        driver.set_window_size(1280, window.browser.run("return document.body.scrollHeight") + 200)
+        driver.save_screenshot(f"{folder}/{name}.png")
+
+
+def test_one_clerk_cleans_up_all_that_the_key_did(sit: Sit, clerk: Clerk) -> None:
+    sign_marks(clerk, "Физика", 3, 4)
+    sign_marks(clerk, "История", 4)
+    laptop, head = joined(clerk, "clerk", "laptop"), joined(clerk, "clerk", "head")
+    meet(clerk)
+    false_link = misuse(laptop, clerk)
     window = sit(clerk, "en", program="tests.browser.hasty_office")
     browser = window.browser
     window.unlock()
@@ -34,17 +72,25 @@ def test_the_honest_marks_end_on_a_green_certificate_and_the_false_ones_are_with
     agency = clerk.agency.directory
     write_secret(agency / REGISTRAR_KEY_FILE, "district registrar", "registrar")
     say("staff", "revoke", laptop.key[:16], "--since", "2026-01-01", "--yes", "--dir", agency)
-    browser.wait(lambda: window.open("classes") or "2 lists are suspect" in browser.text)
-    window.find(ALYONA)
+    browser.wait(lambda: window.open("classes") or "9 things that it did" in browser.text)
+    photograph(window, "theft-warning")
     window.click("Signed")
     window.click("Suspect records")
     assert browser.accessibility_faults() == []
-    window.click("laptop-marks.csv")
-    window.click("The list is right: sign it again")
+    photograph(window, "theft-page")
+
+    decide(window, "Алгебра", "Keep", untick=TIKHON)
+    photograph(window, "theft-keep")
     window.click("Sign")
-    window.click("7а, Химия, quarter 1")
-    window.click("Withdraw the list")
-    window.click("Withdraw the list")
+    for text in ("Алгебра", "Corrected", "Withdrawn:"):
+        decide(window, text, "Undo")
+        window.click("Sign")
+    for text in ("Changes of names", "Mark a record as wrong", "Slips"):
+        decide(window, text, "Undo")
+    decide(window, "Links of certificates", "Done")
+    assert NOTHING_LEFT in browser.text
+    window.open("classes")
+    assert WARNING not in browser.text and "The family says" not in browser.text
 
     window.find(ALYONA)
     assert "suspect" not in browser.text
@@ -52,8 +98,13 @@ def test_the_honest_marks_end_on_a_green_certificate_and_the_false_ones_are_with
     browser.choose("All results and achievements")
     window.click("Next")
     assert checked(browser, str(browser.one("a.main").get_attribute("href"))) == ALYONA
-    assert browser.texts(".verdict.good") and "Алгебра" in browser.text and "Химия" not in browser.text
+    assert browser.texts(".verdict.good") and browser.missing(["Алгебра", "История", "Физика"]) == []
+    assert checked(browser, false_link) == "Do not rely on this certificate"
+    photograph(window, "theft-link")
     head.type("outbox", "send")
-    meet(head)
-    listed = head.type("portfolio", "--all").stdout
-    assert listed.count("Алгебра") == 2 and "suspect" not in listed and "Химия" not in listed
+    meet(clerk, head)
+    marks = [
+        (one.fields["subject_title"], one.fields["value"]) for one in live_records(head, "subject_result")
+    ]
+    assert sorted(marks) == [("Алгебра", "5"), ("История", "4"), ("Физика", "3"), ("Физика", "4")]
+    assert "suspect" not in head.type("portfolio", "--all").stdout

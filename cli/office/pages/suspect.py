@@ -16,6 +16,7 @@ from pledger.protocol.messages import ProblemAnswer, is_refusal
 from pledger.workspace.after_theft.decisions import corrections_for, settle
 from pledger.workspace.after_theft.findings import Choice, Finding, choices_for, find_suspect, is_incomplete
 from pledger.workspace.catch_up import catch_up_or_raise
+from pledger.workspace.colleagues.refetch import recover_records
 from pledger.workspace.colleagues.thefts import fetch_thefts
 from pledger.workspace.reports.gaps import find_gaps
 from pledger.workspace.reports.topics import kinds_of_topic
@@ -96,5 +97,6 @@ def _settle_all(session: Session, findings: Sequence[Finding], choice: Choice) -
             )
             notes.append(text)
     fetch_family_news(session)  # records may be hidden or disputed no longer
+    recover_records(session)
     fetch_thefts(session)
     return Message(" ".join(notes), "wait") if notes else Message(say("Saved."))

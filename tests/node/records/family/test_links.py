@@ -358,10 +358,10 @@ def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     by_thief = show(school, opened(slip), is_part=1)
     school.take(school.agency.revoke("clerk", Place(1, before)))
-    assert by_thief.open() == {"ended": 1, "stolen": 0}
+    assert by_thief.open() == {"ended": 1, "stolen": 0, "fate": "suspect"}
     assert link.marks() == ["5"]
     assert [seen["fields"]["subject_title"] for seen in forged.open()["records"]] == ["math"]  # type: ignore[index]
-    assert LinkReader(school.agency, school.node, secret=secret).open() == {"ended": 1, "stolen": 0}
+    assert LinkReader(school.agency, school.node, secret=secret).open() == by_thief.open()
     listed = {told["key"]: told.get("stolen") for told in parent.see()["links"]}
     assert listed == {
         link.signer.public_key: None,

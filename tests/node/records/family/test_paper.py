@@ -732,6 +732,33 @@ def test_what_a_thief_entered_in_the_hour_of_the_revocation_is_void(
     assert not school.shows_marks()
 
 
+def test_one_clerk_disowns_only_what_rests_on_a_stolen_key(
+    office: OfficeStaff, school: School, parent: Parent
+) -> None:
+    no = parent.ask("restrict", scope="showing")
+    assert isinstance(no, dict)
+    school.take(school.agency.revoke("deputy", Place(1, 0)))
+    said = office.clerk.ask("disown", pseudonym=ANNA[0].pseudonym, record=no["record"])
+    assert "only the family can withdraw it" in str(said)
+    assert no["record"] in school.node.records.requests.access.portfolio(ANNA[0].pseudonym).live
+
+
+@pytest.mark.parametrize("wanted", [YES, ERASE], ids=["allow", "erase"])
+def test_a_form_that_a_stolen_key_has_confirmed_is_entered_again(
+    office: OfficeStaff, school: School, wanted: Mapping[str, Any]
+) -> None:
+    """All of it happens within an hour, so that one entry of the node has both records."""
+    assert isinstance(office.both(office.clerk.form(wanted, "the form")), dict)
+    school.take(school.agency.revoke("deputy", Place(1, school.node.own.sequencer.state.size)))
+    school.take(school.agency.grant("head", role="deputy_head"))
+    office.deputy = Staff(school.agency, school.node, "head")
+    assert isinstance(office.both(office.clerk.form(wanted, "the form")), dict)
+    assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
+    assert office.clerk.ask("suspect_acts", pseudonym=ANNA[0].pseudonym) == {"acts": []}
+    assert school.shows_marks() == (wanted is YES)
+    assert isinstance(office.elsewhere.ask("suspect_acts", pseudonym=ANNA[0].pseudonym), str)
+
+
 def test_what_a_thief_called_misfiled_is_destroyed_by_nobody(office: OfficeStaff, school: School) -> None:
     """The confirming colleague would be the only honest person of the two."""
     hidden = record(number=6, supersedes=ANNA[2].hash, period=ANNA[2].period, reason_code="misfiled")
