@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import base64
 import os
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -45,18 +47,19 @@ def misuse(laptop: Clerk, clerk: Clerk) -> str:
 
 
 def decide(window: OfficeWindow, text: str, button: str, *, untick: str = "") -> None:
-    """Press a button below the table that has a text, after unticking a person's row."""
+    """Press a button below the table that has a text, with all rows ticked but one person's."""
     section = window.browser.driver.find_element("xpath", f"//section[contains(., '{text}')]")
-    if untick:
-        section.find_element("xpath", f".//tr[contains(., '{untick}')]//input").click()
+    for box in section.find_elements("xpath", ".//tr//input"):
+        if box.is_selected() == str(box.get_attribute("aria-label")).startswith(f"{untick}:"):
+            box.click()
     window.go(section.find_element("xpath", f".//button[. = '{button}']").click)
 
 
 def photograph(window: OfficeWindow, name: str) -> None:
     if folder := os.environ.get("PICTURES"):
-        driver = window.browser.driver
-        driver.set_window_size(1280, window.browser.run("return document.body.scrollHeight") + 200)
-        driver.save_screenshot(f"{folder}/{name}.png")
+        whole = {"captureBeyondViewport": True}
+        picture = window.browser.driver.execute_cdp_cmd("Page.captureScreenshot", whole)["data"]
+        Path(folder, f"{name}.png").write_bytes(base64.b64decode(picture))
 
 
 def test_one_clerk_cleans_up_all_that_the_key_did(sit: Sit, clerk: Clerk) -> None:

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from cli.office.parts.entries import lists_with
-from cli.office.parts.fields import full_line, titled_line
+from cli.office.parts.fields import details_of, line_about, titled_line
 from cli.office.web.render import day
 from cli.office.web.responses import in_address
 from ledger.records.record import Record
 from ledger.records.requests import slip_number
-from ledger.records.state import Use
+from ledger.records.state import WORDING, RecordState, Use
+from ledger.schema.record_types import is_withdrawal
 from ledger.sentence import Sentence
 from pledger.i18n import say, translated
 from pledger.protocol.refetch import SuspectAct
@@ -69,15 +71,26 @@ _SECTIONS: Mapping[str, tuple[Sentence, Sentence]] = {
 """The title and the advice of each group that is no signed list."""
 
 
+_ONE_BY_ONE = ("name", "request", "lifted")
+"""The groups whose rows are not ticked at first: each needs its own paper, and no preview follows."""
+
+
+class Cell(NamedTuple):
+    """A value, and the details that are shown below it."""
+
+    text: str = ""
+    details: str = ""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SuspectRow:
     """A finding in words."""
 
     id: str
     pupil: Pupil | None
-    before: str
-    after: str
-    earlier: Sequence[str] = ()
+    before: Cell
+    after: Cell
+    earlier: Sequence[Cell] = ()
     """The suspect versions between `before` and `after`, the oldest first."""
     page: str = ""
     """The path of the page on which the record can be corrected."""
@@ -90,6 +103,7 @@ class SuspectGroup:
     title: str
     advice: str = ""
     time_ms: int = 0
+    is_ticked: bool = True
     choices: Sequence[Choice]
     """Empty if the user's key may not decide."""
     rows: Sequence[SuspectRow]
@@ -114,7 +128,13 @@ def groups_of(view: WorkspaceView, findings: Sequence[Finding]) -> list[SuspectG
         row = _row_of(view, finding, pupils.get(finding.pseudonym))
         rows.setdefault(section, {}).setdefault(choices, []).append(row)
     groups = [
-        SuspectGroup(title=translated(title), advice=translated(advice), choices=choices, rows=_sorted(some))
+        SuspectGroup(
+            title=translated(title),
+            advice=translated(advice),
+            is_ticked=section not in _ONE_BY_ONE,
+            choices=choices,
+            rows=_sorted(some),
+        )
         for section, (title, advice) in _SECTIONS.items()
         for choices, some in rows.get(section, {}).items()
     ]
@@ -138,34 +158,40 @@ def _sorted(rows: Iterable[SuspectRow]) -> list[SuspectRow]:
 def _row_of(view: WorkspaceView, finding: Finding, pupil: Pupil | None) -> SuspectRow:
     name = in_address(finding.id)
     if isinstance(finding, SuspectName):
-        return SuspectRow(id=name, pupil=pupil, before=finding.change.before, after=finding.change.after)
+        return SuspectRow(
+            id=name, pupil=pupil, before=Cell(finding.change.before), after=Cell(finding.change.after)
+        )
     if isinstance(finding, SuspectAct):
         before, after = _act_texts(view, finding)
-        return SuspectRow(id=name, pupil=pupil, before=before, after=after)
+        return SuspectRow(id=name, pupil=pupil, before=Cell(before), after=Cell(after))
     record = finding.record
     missing = say("not on this computer") if finding.lacks_sound else ""
     has_page = pupil is not None and view.history.allows(record, Use.CORRECT)
     return SuspectRow(
         id=name,
         pupil=pupil,
-        before=_record_text(view, finding.sound) if finding.sound else missing,
-        after=_record_text(view, record),
-        earlier=[_record_text(view, version) for version in reversed(finding.earlier)],
+        before=_cell_of(view, finding.sound) if finding.sound else Cell(missing),
+        after=_cell_of(view, record),
+        earlier=[_cell_of(view, version) for version in reversed(finding.earlier)],
         page=f"pupils/{in_address(record.pseudonym)}/record/{name}" if has_page else "",
     )
 
 
-def _record_text(view: WorkspaceView, record: Record) -> str:
+def _cell_of(view: WorkspaceView, record: Record) -> Cell:
     """Return all values of a record. An alias names the other person, and a reply the disputed record."""
     fields = record.fields
+    if is_withdrawal(fields):
+        return Cell(translated(WORDING[RecordState.WITHDRAWN].word))
     if "other_pseudonym" in fields:
         other = view.register.with_pupil(bytes.fromhex(fields["other_pseudonym"]))
         person = f"{other.name}, {other.local_id}" if other else say("somebody who is not in the register")
-        return f"{titled_line(record, view.record_schema)}: {person}"
-    if record.kind == "reply" and "target" in fields:
+        return Cell(f"{titled_line(record, view.record_schema)}: {person}")
+    if record.kind == "reply":
         about = _lines_of(view, record.pseudonym, [bytes.fromhex(fields["target"])])
-        return f"{titled_line(record, view.record_schema)}: {about}"
-    return full_line(record, view.record_schema)
+        return Cell(f"{titled_line(record, view.record_schema)}: {about}")
+    return Cell(
+        *filter(None, (line_about(record, view.record_schema), details_of(record, view.record_schema)))
+    )
 
 
 def _lines_of(view: WorkspaceView, pseudonym: bytes, hashes: Iterable[bytes]) -> str:

@@ -15,7 +15,6 @@ from dataclasses import replace
 from pledger.workspace.colleagues.file import ColleagueFile
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.renamings import RENAMINGS, Renaming, note_renamings, suspect_renamings
-from pledger.workspace.store.thefts import THEFTS
 from pledger.workspace.sync.session import Session
 
 
@@ -46,8 +45,8 @@ def take_renamings(session: Session, file: ColleagueFile, writer: bytes, before:
             continue
         keys = {**(theirs.keys if theirs.after == pupil.name else {}), writer: session.now_ms()}
         change = Renaming(before=before[pseudonym], after=pupil.name, keys=keys)
-        is_sound = file.pupils_use != "fill" and not change.is_suspect(THEFTS.read(store))
-        if now[pseudonym] != before[pseudonym] or (is_sound and _decides(theirs, undecided.get(pseudonym))):
+        decides = file.pupils_use != "fill" and _decides(theirs, undecided.get(pseudonym))
+        if now[pseudonym] != before[pseudonym] or (decides and not change.is_suspect(store)):
             names[pseudonym] = pupil.name
             notes[pseudonym] = change
     note_renamings(store, notes)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
-from pledger.workspace.store.thefts import THEFTS, Thefts
+from pledger.workspace.store.thefts import THEFTS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,9 +29,10 @@ class Renaming:
         """When the change has reached the computer that noted it."""
         return max(self.keys.values(), default=0)
 
-    def is_suspect(self, thefts: Thefts) -> bool:
+    def is_suspect(self, store: SealedStore) -> bool:
         """Return whether the change has come from or through a key after its theft."""
-        return any(self.keys.get(key, -1) >= since_ms for key, since_ms in thefts.since_ms.items())
+        stolen = THEFTS.read(store).since_ms
+        return any(self.keys.get(key, -1) >= since_ms for key, since_ms in stolen.items())
 
 
 RENAMINGS = SealedValue("renamings", dict[bytes, tuple[Renaming, ...]])
@@ -47,10 +48,9 @@ def note_renamings(store: SealedStore, renamings: Mapping[bytes, Renaming]) -> N
 
 def suspect_renamings(store: SealedStore) -> dict[bytes, Renaming]:
     """Return the suspect changes on which nobody has decided, each from the last name that was sound."""
-    thefts = THEFTS.read(store)
     found = dict[bytes, Renaming]()
-    for pseudonym, changes in RENAMINGS.read(store).items() if thefts.keys else ():
-        suspect = list(takewhile(lambda change: change.is_suspect(thefts), reversed(changes)))
+    for pseudonym, changes in RENAMINGS.read(store).items() if THEFTS.read(store).keys else ():
+        suspect = list(takewhile(lambda change: change.is_suspect(store), reversed(changes)))
         if suspect and suspect[-1].before != suspect[0].after:
             found[pseudonym] = replace(suspect[0], before=suspect[-1].before)
     return found

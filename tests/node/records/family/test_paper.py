@@ -747,13 +747,14 @@ def test_one_clerk_disowns_only_what_rests_on_a_stolen_key(
 def test_a_form_that_a_stolen_key_has_confirmed_is_entered_again(
     office: OfficeStaff, school: School, wanted: Mapping[str, Any]
 ) -> None:
-    """All of it happens within an hour, so that one entry of the node has both records."""
+    """All of it happens within an hour, so that both records wait for the node's entry."""
     assert isinstance(office.both(office.clerk.form(wanted, "the form")), dict)
     school.take(school.agency.revoke("deputy", Place(1, school.node.own.sequencer.state.size)))
     school.take(school.agency.grant("head", role="deputy_head"))
     office.deputy = Staff(school.agency, school.node, "head")
     assert isinstance(office.both(office.clerk.form(wanted, "the form")), dict)
-    assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
+    office.later(hours=1)
+    assert school.node.records.enter_journal(NOW_MS + 2 * HOUR_MS).kept_back == 0
     assert office.clerk.ask("suspect_acts", pseudonym=ANNA[0].pseudonym) == {"acts": []}
     assert school.shows_marks() == (wanted is YES)
     assert isinstance(office.elsewhere.ask("suspect_acts", pseudonym=ANNA[0].pseudonym), str)
