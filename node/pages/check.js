@@ -25,6 +25,11 @@ const ENDINGS = {
     "bad"
   ],
   replaced: [n("This record was corrected"), n("The organisation has changed it since. Ask for the new certificate.")],
+  suspect: [
+    n("Do not rely on this certificate"),
+    n("It was made with a key that has been reported stolen, so it may be forged. If it is right, the organisation can issue a new one."),
+    "bad"
+  ],
   unknown: [
     n("No longer checkable"),
     n("This code has expired or was disabled. The certificate may still be genuine: ask for a new one.")

@@ -72,6 +72,11 @@ def open_link(link: CertificateLink, ledger_id: bytes) -> NamedProof | Literal["
             return "withdrawn"
         case {"fate": "replaced"}:
             return "replaced"
+        case {"fate": "suspect"}:
+            raise MissingData(
+                "do not rely on this certificate: it was made with a key that has been reported stolen, so "
+                "it may be forged. If it is right, the issuer can give out a new one"
+            )
         case {"ended": 1}:
             raise MissingData("this link has ended. The certificate may still be genuine: ask for a new one")
         case {"proof": str(proof), "sealed_name": bytes(sealed)} if proof:

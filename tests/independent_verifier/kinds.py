@@ -13,7 +13,9 @@ from jsonschema import Draft202012Validator, FormatChecker, ValidationError, val
 
 from tests.independent_verifier.formats import is_text, words
 
-WITHDRAWALS = [{"reason_code": code} for code in words("entered_in_error misfiled decision_changed court")]
+WITHDRAWALS = [
+    {"reason_code": code} for code in words("entered_in_error misfiled decision_changed court key_stolen")
+]
 SHARED = words("title category result level awarded_by date hours document_no evidence_hash")
 WORD = "[a-z0-9][a-z0-9_.-]{0,39}"
 LETTERS = "A-Za-zÀ-ÖØ-öø-žȘ-țΆΈ-ΊΌΎ-ΡΣ-ώЀ-ҁҊ-ӿḀ-ỹ"

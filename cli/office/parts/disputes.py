@@ -11,6 +11,7 @@ from ledger.records.record import Record
 from pledger.i18n import quoted, say
 from pledger.protocol.signed_request import WHOLE_RECORD
 from pledger.spoken import is_own_field, spoken
+from pledger.workspace.after_theft.findings import suspect_objections
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.reports.view import WorkspaceView
 
@@ -73,11 +74,15 @@ def disputed_record(view: WorkspaceView, record: Record) -> DisputedRecord | Non
 
 
 def unanswered(view: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
-    """Return the disputed records that the school has neither corrected nor answered, with their pupils."""
+    """Return the disputed records that the school has neither corrected nor answered, with their pupils.
+
+    An objection that rests on a stolen key is listed with the suspect records instead.
+    """
+    suspect = suspect_objections(view)
     return [
         (pupil, disputed)
         for record in view.disputed_records
-        if record.hash not in view.answered
+        if record.hash not in view.answered and record.hash not in suspect
         if (pupil := view.register.with_pupil(record.pseudonym))
         if (disputed := disputed_record(view, record))
     ]

@@ -79,11 +79,6 @@ def lists_with(view: WorkspaceView, entry_ids: Collection[bytes]) -> list[Signed
     return [with_full_title(view, found) for found in lists if not names.isdisjoint(found.entries)]
 
 
-def suspect_lists(view: WorkspaceView) -> list[SignedList]:
-    """Return the lists that were signed with a stolen key, and have records that nobody has checked yet."""
-    return [found for found in lists_with(view, view.history.suspect) if found.opens and not found.is_over]
-
-
 def with_full_title(view: WorkspaceView, signed_list: SignedList) -> SignedList:
     """Title a hand-typed list by the topic that its records share. Return any other list unchanged."""
     if (entry := signed_list.typed) is None:

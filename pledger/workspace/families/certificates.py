@@ -31,10 +31,11 @@ ADVICE: Mapping[str, Sentence] = {
     ),
     "withheld": Sentence(
         "The record may not be shown now: its holder has disputed or restricted it, or a colleague has "
-        "changed it. Verify the record to see which"
+        "changed it. Verify the record to see which. After a theft, look under “Suspect records”"
     ),
     "suspect": Sentence(
-        "The record was signed with a key that has been reported stolen. If it is right, sign it again"
+        "The record was signed with a key that has been reported stolen. Keep or undo it in the office, "
+        "under “Signed” and “Suspect records”"
     ),
     "unknown": Sentence("The node does not have the record. Send it, and try again"),
     "no_key": Sentence(
