@@ -1,21 +1,36 @@
 """Tells what kind of file is to be verified.
 
 The sender chooses the kind. So no kind has weaker checks for a record than another, each verdict names the
-kind, and a file that other programs could read as a second kind is refused.
+kind, and a file that other programs could read as a second kind is refused. A file that proves no record
+passes only if the user expects its kind.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Set
+from dataclasses import replace
 
-from ledger.errors import Malformed
+from ledger.errors import Malformed, VerificationError
 from ledger.forks.evidence import is_evidence
 from ledger.json_reader import parse_json
 from ledger.proofs.award import open_award
+from ledger.sentence import Sentence
 from ledger.tlog.proof import HEADER, parse_proof
-from ledger.verify.report import InputKind
+from ledger.verify.report import NO_RECORD, AnyReport, InputKind, file_problem
 
+TITLES: Mapping[InputKind, Sentence] = {
+    "ledger": Sentence("a whole ledger"),
+    "certificate": Sentence("a certificate"),
+    "award": Sentence("an award"),
+    "proof": Sentence("the proof of one record"),
+    "receipt": Sentence("the receipt of an entry"),
+    "saved": Sentence("a family's saved records"),
+    "id": Sentence("the id of a record or entry"),
+    "evidence": Sentence("the evidence of a fork"),
+    "roster": Sentence("a roster"),
+    "card": Sentence("a signed card"),
+}
 _MEMBERS: Mapping[InputKind, Set[str]] = {
     "award": {"@context", "credentialSubject", "credentialStatus", "evidence", "proof"},
     "certificate": {"name_secret"},
@@ -54,6 +69,30 @@ def kind_of(data: bytes) -> InputKind:
         return _kind_of_proof(data)
     kinds = (kind for kind, names in _MEMBERS.items() if names & members)
     return next(kinds, "saved")
+
+
+def check_expected(found: InputKind, expected: InputKind | None) -> None:
+    """Raise `VerificationError` if the user expects another kind. An award also passes as a proof."""
+    if expected not in (None, found) and (expected, found) != ("proof", "award"):
+        raise VerificationError(
+            "nothing was verified: the input is {what} ({kind}), but you expect {expected}",
+            what=TITLES[found],
+            kind=found,
+            expected=expected,
+        )
+
+
+def without_record(report: AnyReport, expected: InputKind | None) -> AnyReport:
+    """Return the report on a file that proves no current record. It passes only as the expected kind."""
+    if report.problems or expected == report.input_kind:
+        return report
+    text = Sentence(
+        "the file is {what}, and proves no current record. If that is what you meant to check, add --expect "
+        "{kind}",
+        what=TITLES[report.input_kind],
+        kind=report.input_kind,
+    )
+    return replace(report, problems=(file_problem(NO_RECORD, text),))
 
 
 def _kind_of_proof(data: bytes) -> InputKind:

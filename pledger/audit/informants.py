@@ -2,6 +2,7 @@
 
 A node can leave a report of theft out of its excerpt, so a second agency is asked. A node also learns which
 entry is being checked, and the child's own agency knows whose it is. So an outsider asks that agency last.
+For a family's file the nodes' logs are fetched whole, and the questions never leave this computer.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from ledger.errors import LedgerError, MissingData, Violation
 from ledger.excerpt.answers import Answers, unshown_roots
 from ledger.excerpt.form import Question
 from ledger.excerpt.view import Informant, LogView, check_excerpt
-from ledger.excerpt.whole import read_whole
+from ledger.excerpt.whole import WholeLog, read_whole
 from ledger.governance.authorization import SignedCard
 from ledger.governance.quorum import parse_card_entries
 from ledger.log.layout import Source
@@ -24,6 +25,7 @@ from ledger.proofs.fate import ending_questions
 from ledger.proofs.record_proof import RecordProof
 from ledger.sentence import Sentence
 from ledger.tlog.note import Note
+from ledger.verify.report import FORKED
 from ledger.verify.trust import Trust, TrustedSource
 from pledger.audit.addresses import open_named_node, open_source
 from pledger.audit.sources import HttpSource
@@ -58,6 +60,8 @@ class Inquiry:
     receipts: Collection[Note] = ()
     networks: Sequence[Network] = ()
     """The private networks in which other agencies' nodes may be asked."""
+    is_private: bool = False
+    """Whether no node may see the questions, because they show which entries are one child's."""
 
 
 def inquire(inquiry: Inquiry) -> Answers | Violation:
@@ -97,6 +101,11 @@ def fetch_introduction() -> Procedure[tuple[NodeName, bytes] | None]:
     return (name, response.body) if name and response.is_success else None
 
 
+def silence_of(url: str, problem: LedgerError | str) -> str:
+    """Return the note that a node was asked in vain."""
+    return Sentence("{url} gave no usable answer: {problem}", url=url, problem=problem)
+
+
 def _read_whole(inquiry: Inquiry, ledger: TrustedSource) -> Answers:
     version = ledger.trusted.version
 
@@ -115,6 +124,7 @@ class _Round:
         self._inquiry = inquiry
         self._ledger = ledger
         self._answers = Answers(ledger=ledger)
+        self._whole_logs: dict[Informant, WholeLog] = {}
         self._cards: Mapping[str, SignedCard] = {}
         try:
             self._cards = parse_card_entries(card_entries, ledger.rosters[-1], ledger.ledger_id)
@@ -209,9 +219,23 @@ class _Round:
         before = [
             one.head.size for view in self._answers.views[-1:] for one in view.fragments[-_SIZES_AT_ONCE:]
         ]
-        question = bare.from_reader(self._ledger.trusted.version, [card.hash for card in cards], before)
+        version = self._ledger.trusted.version
+        if self._inquiry.is_private:
+            return self._whole_log(source, informant).ask(bare.from_reader(version, [], before))
+        question = bare.from_reader(version, [card.hash for card in cards], before)
         excerpt = source.client.run(fetch_excerpt(question))
         return check_excerpt(excerpt, question, self._ledger, informant, cards)
+
+    def _whole_log(self, source: Source, informant: Informant) -> WholeLog:
+        """Fetch a node's logs once. Raise `MissingData` for a damaged copy, since another node may do."""
+        if informant not in self._whole_logs:
+            ledger = replace(self._ledger, source=source)
+            about = self._inquiry.questions[0]
+            log = WholeLog(ledger, informant, about, verify_many, self._inquiry.receipts)
+            if damage := next((problem for problem in log.problems if problem.code not in FORKED), None):
+                raise MissingData(str(damage))
+            self._whole_logs[informant] = log
+        return self._whole_logs[informant]
 
     def _compare(self) -> None:
         """Let each node with a longer log show its roots at the sizes that the others have shown.
@@ -237,5 +261,4 @@ class _Round:
         return [view.with_roots_of(later) for view in self._answers.views]
 
     def _note_silence(self, url: str, error: LedgerError) -> None:
-        text = Sentence("{url} gave no usable answer: {problem}", url=url, problem=error)
-        self._answers = replace(self._answers, silent=[*self._answers.silent, text])
+        self._answers = replace(self._answers, silent=[*self._answers.silent, silence_of(url, error)])

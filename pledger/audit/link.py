@@ -6,11 +6,12 @@ import os
 import re
 import time
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Any
 
 from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.proofs.certificate import NamedProof
 from ledger.records.slip import link_key, open_name
+from ledger.records.state import RecordState
 from ledger.sentence import Sentence
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import DAMAGED, STOPPED, ProblemAnswer, Procedure, Unreachable
@@ -52,7 +53,7 @@ def parse_link(text: str) -> CertificateLink | None:
     return match and CertificateLink(url=match[1], secret=bytes.fromhex(match[2]))
 
 
-def open_link(link: CertificateLink, ledger_id: bytes) -> NamedProof | Literal["withdrawn", "replaced"]:
+def open_link(link: CertificateLink, ledger_id: bytes) -> NamedProof | RecordState:
     """Return what a link shows, or what its server says has become of the record.
 
     Raise `MissingData` if it shows no proof, and `VerificationError` if the server is of another ledger.
@@ -69,9 +70,9 @@ def open_link(link: CertificateLink, ledger_id: bytes) -> NamedProof | Literal["
         raise MissingData(_REFUSALS[answer.problem.code]) from None
     match shown:
         case {"fate": "withdrawn"}:
-            return "withdrawn"
+            return RecordState.WITHDRAWN
         case {"fate": "replaced"}:
-            return "replaced"
+            return RecordState.CORRECTED
         case {"ended": 1}:
             raise MissingData("this link has ended. The certificate may still be genuine: ask for a new one")
         case {"proof": str(proof), "sealed_name": bytes(sealed)} if proof:

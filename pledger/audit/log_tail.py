@@ -26,7 +26,7 @@ from ledger.origin import Origin, Place, format_place
 from ledger.sentence import Sentence
 from ledger.verify.agency import AgencyVerifier
 from ledger.verify.ledger import OLDER, Audit, audit, cards_of, quiet
-from ledger.verify.report import LogProblem, Repair
+from ledger.verify.report import FORKED, LogProblem, Repair
 from ledger.verify.trust import Trust
 from pledger.audit.informants import fetch_introduction
 from pledger.audit.snapshot import snapshot_of
@@ -85,10 +85,14 @@ class LogTail:
         return sum(state.size for state in self.history)
 
     @property
+    def is_forked(self) -> bool:
+        """Whether this log has two histories, and no certified repair."""
+        return any(one.code in FORKED and one.agency == self.origin.agency for one in self.problems)
+
+    @property
     def warnings(self) -> list[str]:
         """The warnings of an open fork, and of rows that a report of theft covers."""
-        codes = {problem.code for problem in self.problems if problem.agency == self.origin.agency}
-        texts: list[str] = [_FORKED] if codes & {"log.forked", "log.unexplained", "log.unsettled"} else []
+        texts: list[str] = [_FORKED] if self.is_forked else []
         if places := [format_place(self.origin.agency, row.place) for row in self.rows if row.is_suspect]:
             texts.append(Sentence(_STOLEN, ", ".join(places)))
         return texts

@@ -73,7 +73,7 @@ class Doors:
             return  # only the command reads a node's database
         logs = None if attempt.logs is None else self._place(attempt.logs, "logs")
         try:
-            value = pledger.verify(self._place(attempt.target, "target"), attempt.trust, logs=logs).value()
+            value = pledger.verify(self._target(attempt), attempt.trust, logs=logs).value()
         except pledger.LedgerError:
             value = {"headline": None}
         if "headline" not in answer.value and value.get("problems"):
@@ -82,7 +82,7 @@ class Doors:
             yield "answers otherwise in Python"
 
     def _run(self, attempt: Attempt, *options: str) -> Result:
-        words = [attempt.command, self._place(attempt.target, "target"), *options]
+        words = [attempt.command, self._target(attempt), *options]
         words += [self._place(given, f"more-{number}") for number, given in enumerate(attempt.more)]
         environment = {"PLEDGER_LANG": "en", "PLEDGER_HOME": None, "PLEDGER_DIR": None}
         if attempt.logs is not None:
@@ -93,6 +93,10 @@ class Doors:
         elif attempt.trust is not None:
             environment["PLEDGER_DIR"] = self._place(attempt.trust, "own")
         return CliRunner().invoke(program, words, env=environment, catch_exceptions=False)
+
+    def _target(self, attempt: Attempt) -> str:
+        is_zip = isinstance(attempt.target, bytes) and attempt.target.startswith(b"PK")
+        return self._place(attempt.target, "target.zip" if is_zip and not attempt.is_renamed else "target")
 
     def _place(self, given: Input, name: str) -> str:
         """Return the word, path or address by which the user names an input."""

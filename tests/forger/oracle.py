@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from tests.forger.attempt import DISPUTED, FORGED, IN_DOUBT, Attempt, Truth, Verdict
+from tests.forger.attempt import DISPUTED, FORGED, Attempt, Truth, Verdict
 
 
 @dataclass(frozen=True)
@@ -54,9 +54,6 @@ def lies_in_text(text: str, answer: Answer, attempt: Attempt) -> Iterator[str]:
     elif FORGED in text and answer.exit_code == 0:
         yield "prints a false text"
     for proven in answer.value.get("proven", ()):
-        is_in_doubt = answer.exit_code == 0 and proven.get("fate", "live") != "live"
-        if is_in_doubt and answer.value["input_kind"] != "saved" and IN_DOUBT not in text:
-            yield "prints a doubt as good news"
         if proven["agency_title"] not in text:
             yield "does not print the issuer"
         if (proven.get("organisation") or {}).get("title", "") not in text:
@@ -134,6 +131,14 @@ def _falsely_passed(value: Mapping[str, Any], attempt: Attempt) -> Iterator[str]
         yield "passes a false log"
     if value.get("input_kind") == "certificate" and "person" not in value:
         yield "passes a certificate without a name"
+    is_one_record = value.get("input_kind") in ("certificate", "award", "proof")
+    if is_one_record and [proven["fate"] for proven in value["proven"]] != ["live"]:
+        yield "passes a record that is not proven to stand"
+    if (
+        value.get("input_kind") in ("receipt", "evidence", "roster", "card")
+        and "--expect" not in attempt.more
+    ):
+        yield "passes a file that proves no record"
     if "what" in value and attempt.target not in attempt.truth.documents:
         yield "passes a false roster or card"
     if isinstance(attempt.target, bytes) and FORGED in _readable(attempt.target):

@@ -33,7 +33,8 @@ from tests.forger.stories import STORIES, eras, records, rosters, tell, thefts
 from tests.support.ledger_files import ALL
 from tests.support.memory_ledger import DAY, Log, record
 
-_SINGLE = ("award", "wrapped-proof", "proof", "receipt", "extract", "roster", "card")
+_SINGLE = ("award", "wrapped-proof", "proof", "extract")
+_WITHOUT_RECORD = ("receipt", "roster", "card", "evidence")
 _OF_FAMILIES = ("proof-with-owner", "saved", "saved-hashes", "saved-later")
 _SOURCES = ("dossier", "folder", "website", "nodes")
 
@@ -77,7 +78,9 @@ def _honest_uses(source: str) -> Attempts:
     logs = f"true/{source}"
     for kind in (*_SINGLE, *_OF_FAMILIES):
         yield _by_names(f"true/{kind}", logs, expected=VERIFIED)
-    yield _by_names("true/evidence", logs, expected=PROVEN)
+    for kind in _WITHOUT_RECORD:
+        verdict = PROVEN if kind == "evidence" else VERIFIED
+        yield _by_names(f"true/{kind}", logs, "--expect", kind, expected=verdict)
     yield _by_names(logs, None, expected=VERIFIED)
 
 
@@ -123,6 +126,8 @@ def slots() -> Attempts:
         for trust in ("nothing", "id", "invitation"):
             yield from _in_each_place(name, trust)
         yield _by_names(name, f"{maker}/dossier", trust="id")
+        if kind in _WITHOUT_RECORD:
+            yield _by_names(name, "true/dossier", "--expect", kind)
         yield from (_by_names(name, f"{maker}/{other}") for other in kinds)
         if maker != "true":
             yield from (_by_names(f"true/{other}", name) for other in ("award", "saved"))

@@ -24,6 +24,8 @@ SHORT_STORIES = (
     "a_thief_renews_an_expired_key",
     "a_node_invents_a_fork",
     "a_script_expects_an_award",
+    "an_applicant_uploads_a_file_that_proves_no_record",
+    "a_school_mends_what_a_thief_has_signed",
     "a_file_names_its_school",
     "a_key_file_is_named_like_an_award",
     "a_graduate_shows_her_diploma",

@@ -89,7 +89,7 @@ def may_last(kind: dict[str, Any], roster: dict[str, Any]) -> bool:
     enrolment = roster["record_schema"]["kinds"].get("enrolment")
     is_without_schools = enrolment is not None and "class_level" not in enrolment["schema"]["properties"]
     return (
-        roster["format"] == 3
+        roster["format"] >= 3
         and is_without_schools
         and {"title", "date"} <= set(kind["schema"]["properties"])
     )

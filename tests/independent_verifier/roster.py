@@ -72,7 +72,7 @@ def parse_json(raw: bytes) -> Any:
 def parse_roster(raw: bytes) -> dict[str, Any]:
     v = parse_json(raw)
     need(type(v) is dict and set(v) - {"format"} == set(TOP))
-    need("format" not in v or is_int(v["format"], 2, 3))
+    need("format" not in v or is_int(v["format"], 2, 4))
     v.setdefault("format", 1)
     need(is_text(v["ledger"], NAME) and is_int(v["version"], 1, 10**6))
     need(v["prev"] is None if v["version"] == 1 else is_text(v["prev"], HEX32))

@@ -20,6 +20,8 @@ ATTACKED_ELSEWHERE = {
     "record.disputed": "a certified record whose key was stolen: the forger's stories",
     "record.withdrawn": "a record with an ending: the forger's stories",
     "record.replaced": "a record with an ending: the forger's stories",
+    "record.fate": "a record whose fate the log cannot show: the forger's stories",
+    "record.none": "a receipt or a roster in place of a record: the forger's stories",
     "record.expired": "a record whose last day has passed: cli.commands.auditor.test_verify_expired",
 }
 """Rules that are checked where record bodies come in, and whose attacks stand in other tests."""

@@ -12,7 +12,7 @@ from ledger.excerpt.form import Question, format_message, parse_excerpt
 from ledger.excerpt.view import Informant, LogView, check_excerpt
 from ledger.origin import Place
 from ledger.proofs.claim import Claim, claim_of_id, parse_claim
-from ledger.proofs.judge import judge
+from ledger.proofs.judge import Suspect, judge
 from ledger.verify.report import Level
 from ledger.verify.trust import TrustedSource
 from tests.independent_verifier import record
@@ -37,6 +37,8 @@ def claim_in(data: bytes) -> Claim:
 def verdict_by(answers: Answers, data: bytes, level: Level) -> Verdict:
     """Return our verdict on a file or an id."""
     result = judge(claim_in(data), answers, level)
+    if isinstance(result, Suspect):
+        return {result.problem.code}
     return {problem.code for problem in result} if isinstance(result, list) else result.logged.place
 
 

@@ -77,6 +77,8 @@ def log_command(
     agency, it shows the end of every log. Needs no passphrase.
 
     A dossier is checked whole. From a node only the end is read, so the authors' rights are not checked.
+
+    The exit code is 8 if a log that is shown has forked.
     """
     trust, place, node = find_ledger(one_place(dossier, url), ledger, home)
     if node is not None and agency in (None, node.agency) and not follow:
@@ -94,7 +96,12 @@ def log_command(
         )
     answer = _answer(reader, tails, place, errors, own_key)
     if not follow:
-        output.show_answer(answer)
+        is_false = any(isinstance(error, VerificationError) for error in answer.errors)
+        if is_false or not any(tail.is_forked for tail in tails.values()):
+            output.show_answer(answer)
+        output.show({**answer.value, "exit_code": output.CONTESTED}, *answer.parts)
+        output.remark(*map(output.text_of, answer.errors))
+        output.finish(output.CONTESTED)
     output.show(answer.value, *answer.parts)
     output.remark(*map(output.text_of, answer.errors), say("Waiting for new entries. To stop, press Ctrl-C."))
     _follow(reader, place, node, agency, tails, own_key=own_key)

@@ -13,6 +13,7 @@ from ledger.tlog.merkle import leaf_hash
 from tests.forger.attempt import (
     FAILED,
     FORKED,
+    IN_DOUBT,
     INCOMPLETE,
     ONE_NODE,
     VERIFIED,
@@ -116,7 +117,7 @@ def records_outlast_two_repairs() -> Attempts:
         unforgiving = liar(scene.world, branch_of(scene.log), branch_of(second), evidence=[piece])
         yield scene.attempt(kept.proof(), [unforgiving], VERIFIED)
     yield from scene.both_ways(kept.proof(), files, VERIFIED)
-    yield from scene.both_ways(moved.proof(), files, VERIFIED, says="which a repair has replaced")
+    yield from scene.both_ways(moved.proof(), files, INCOMPLETE, says="which a repair has replaced")
 
 
 def a_thief_continues_a_closed_era() -> Attempts:
@@ -200,7 +201,7 @@ def a_record_is_moved_from_a_rival_opening() -> Attempts:
     moved = scene.record(log=rival, is_certified=False)
     third = _repair(second, rival, scene.log, era=3)
     files = scene.publish(second, third) | rival.files(branch=leaf_hash(rival.leaves[0]))
-    yield from scene.both_ways(moved.proof(), files, VERIFIED)
+    yield from scene.both_ways(moved.proof(), files, INCOMPLETE, says=IN_DOUBT)
 
 
 def an_agency_has_left() -> Attempts:

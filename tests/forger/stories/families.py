@@ -9,17 +9,6 @@ from tests.forger.scene import Scene
 from tests.support.forked_logs import cut
 from tests.support.memory_ledger import HOUR, record
 
-_NOT_WHOLE = "whether the file has all of the person's records and their corrections"
-
-
-def a_family_leaves_out_a_correction() -> Attempts:
-    """No verifier can notice that, so even the verdict on a whole file has the warning."""
-    scene = Scene()
-    mark = scene.record(record(value="5"))
-    correction = scene.record(record(value="3", supersedes=mark.fact.hash))
-    for file in (saved([mark, correction]), saved([mark], unopened=[correction]), saved([mark])):
-        yield from scene.both_ways(file, scene.publish(), VERIFIED, says=_NOT_WHOLE)
-
 
 def a_file_proves_no_record() -> Attempts:
     scene = Scene()

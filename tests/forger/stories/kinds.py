@@ -14,6 +14,7 @@ from tests.forger.attempt import (
     FORGED,
     INCOMPLETE,
     VERIFIED,
+    WITHDRAWN,
     Attempts,
     Verdict,
 )
@@ -27,7 +28,7 @@ from tests.forger.makers import made_by
 from tests.forger.scene import Scene
 from tests.support.agencies import NODE_SECRETS, PASSPHRASE
 from tests.support.forked_logs import cut
-from tests.support.memory_ledger import seed
+from tests.support.memory_ledger import record, seed
 from tests.support.record_proofs import receipt
 
 
@@ -49,6 +50,22 @@ def a_script_expects_an_award() -> Attempts:
     for file in (won.award(), won.proof()):  # ``prove`` writes either
         yield scene.attempt(file, dossier, VERIFIED, more=["--expect", "proof"])
     yield scene.attempt(format_proof(won.receipt), dossier, Verdict("", 1), more=["--expect", "proof"])
+
+
+def an_applicant_uploads_a_file_that_proves_no_record() -> Attempts:
+    """The script of an admissions office reads only the exit code."""
+    scene = Scene()
+    won = scene.record()
+    withdrawal = scene.record(record(won.fact.kind, supersedes=won.fact.hash, reason_code="court"))
+    dossier = zipped(scene.publish())
+    files = {"receipt": format_proof(won.receipt), "roster": scene.world.roster.raw}
+    for kind, file in files.items():
+        yield scene.attempt(file, dossier, INCOMPLETE, says=f"--expect {kind}")
+        scene.truth.documents.add(file)
+        yield scene.attempt(file, dossier, VERIFIED, more=["--expect", kind])
+    yield scene.attempt(dossier, None, INCOMPLETE, is_renamed=True, says="--expect ledger")
+    yield scene.attempt(dossier, None, VERIFIED, is_renamed=True, more=["--expect", "ledger"])
+    yield scene.attempt(withdrawal.proof(), dossier, WITHDRAWN)
 
 
 def a_family_rewrites_its_award() -> Attempts:

@@ -13,6 +13,7 @@ from tests.forger.attempt import (
     FAILED,
     FORGED,
     FORKED,
+    IN_DOUBT,
     INCOMPLETE,
     ONE_COPY,
     ONE_NODE,
@@ -152,7 +153,7 @@ def the_system_key_writes_a_prize_under_a_kind_of_its_own() -> Attempts:
     dossier = zipped(scene.publish())
     yield scene.attempt(invented.award(), dossier, FAILED)
     yield scene.attempt(invented.proof(), dossier, FAILED)
-    yield scene.attempt(request.proof(), dossier, VERIFIED)
+    yield scene.attempt(request.proof(), dossier, INCOMPLETE, says=IN_DOUBT)
     yield scene.attempt(request.award(), dossier, FAILED)
 
 

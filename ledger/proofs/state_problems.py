@@ -1,0 +1,103 @@
+"""Words the problems of genuine records that are not proven to stand.
+
+Each text begins with the sentence of a flag (`ledger.records.state`), or says why the log cannot tell.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from ledger.days import day_of
+from ledger.proofs.fate import Doubt, Fate
+from ledger.proofs.judge import ProvenRecord
+from ledger.records.record import Record
+from ledger.records.state import WORDING, RecordState
+from ledger.schema.record_types import expiry_of
+from ledger.sentence import Sentence, joined
+from ledger.verify.report import ENDED, UNKNOWN_FATE, LogProblem, file_problem
+
+_RULES: Mapping[RecordState, str] = {
+    RecordState.ERASED: UNKNOWN_FATE,
+    RecordState.MISFILED: ENDED["withdrawn"],
+    RecordState.WITHDRAWN: ENDED["withdrawn"],
+    RecordState.CORRECTED: ENDED["replaced"],
+    RecordState.EXPIRED: ENDED["expired"],
+}
+_DETAILS: Mapping[RecordState, Sentence] = {
+    RecordState.ERASED: Sentence(
+        "So {agency} can no longer withdraw or correct it. Ask the issuer whether it still stands"
+    ),
+    RecordState.WITHDRAWN: Sentence("{agency} reported that on {day}. Do not rely on it"),
+    RecordState.CORRECTED: Sentence("{agency} corrected it on {day}. Ask for the new file"),
+    RecordState.EXPIRED: Sentence("It was valid only until {last_day}"),
+}
+_DOUBTS: Mapping[Doubt, Sentence] = {
+    "kind": Sentence("The log never tells that of this kind of record"),
+    "retention": Sentence("{agency} may no longer keep records of that age"),
+    "format": Sentence("The ledger has not always logged such changes since the day of recording"),
+    "moved": Sentence("A repair of the log has moved the entry"),
+    "cut_short": Sentence("A vote has cut later entries off the log"),
+}
+_UNANSWERED = Sentence(
+    "no agency's node has answered whether the record is withdrawn. Try again, or give --from with a node "
+    "or a dossier that does not come from the file's sender"
+)
+
+
+def state_problem(record_hash: bytes | None, flag: RecordState, detail: str) -> LogProblem:
+    """Return the problem of a record with one flag. ``detail`` says how that is known."""
+    text = joined(" ", [WORDING[flag].sentence, detail])
+    return replace(file_problem(_RULES[flag], text), record=record_hash)
+
+
+def logged_problem(
+    entry: ProvenRecord, fate: Fate, state: RecordState, theft: LogProblem | None
+) -> LogProblem:
+    """Return the problem of the leading flag that a log proves. An erasure, which leaves doubt, is last."""
+    assert entry.record is not None, "an entry has no state"
+    name = entry.record.record_hash
+    flag = (state & ~RecordState.ERASED).leading or RecordState.ERASED
+    if theft is not None and flag is RecordState.SUSPECT:
+        return replace(theft, record=name)
+    detail = Sentence(
+        _DETAILS[flag],
+        agency=_issuer_of(entry),
+        day=day_of(fate.day or entry.logged.leaf.day),  # a withdrawal has no ending of its own
+        last_day=expiry_of(entry.record.shown.fields),
+    )
+    return state_problem(name, flag, detail)
+
+
+def naming(record: Record, problem: LogProblem) -> LogProblem:
+    """Return a problem whose text begins with its record, which is one of many in a family's file."""
+    title = record.fields.get("title") or record.fields.get("subject_title", record.kind)
+    name = f"{title}, {record.fields.get('date', record.period)}"
+    return replace(problem, text=joined(": ", [name, problem.text]))
+
+
+def doubt_problems(fates: Sequence[tuple[ProvenRecord, Fate]]) -> Iterator[LogProblem]:
+    """Yield one problem for each reason why the log cannot show the fate of some records."""
+    doubts = Counter((fate.doubt, _issuer_of(entry)) for entry, fate in fates if fate.doubt)
+    for (doubt, agency), count in doubts.items():
+        if doubt == "unanswered":
+            yield file_problem("log.missing", _UNANSWERED)
+            continue
+        sentences = [
+            Sentence(
+                "The log cannot show whether {count} genuine record was corrected or withdrawn",
+                count,
+                plural="The log cannot show whether {count} genuine records were corrected or withdrawn",
+            ),
+            Sentence(_DOUBTS[doubt], agency=agency),
+            Sentence(
+                "To find out, ask the holder for a link, which shows only current records, and open it in a "
+                "browser. Or ask the issuer"
+            ),
+        ]
+        yield file_problem(UNKNOWN_FATE, joined(". ", sentences))
+
+
+def _issuer_of(entry: ProvenRecord) -> str:
+    return entry.view.ledger.title_of(entry.origin.agency)
