@@ -16,13 +16,14 @@ from ledger.records.record import Record
 from ledger.records.state import WORDING, RecordState
 from ledger.schema.record_types import expiry_of
 from ledger.sentence import Sentence, joined
-from ledger.verify.report import ENDED, UNKNOWN_FATE, LogProblem, file_problem
+from ledger.verify.report import DISPUTED, ENDED, UNKNOWN_FATE, LogProblem, file_problem
 
 _RULES: Mapping[RecordState, str] = {
     RecordState.ERASED: UNKNOWN_FATE,
     RecordState.MISFILED: ENDED["withdrawn"],
     RecordState.WITHDRAWN: ENDED["withdrawn"],
     RecordState.CORRECTED: ENDED["replaced"],
+    RecordState.SUSPECT: DISPUTED,
     RecordState.EXPIRED: ENDED["expired"],
 }
 _DETAILS: Mapping[RecordState, Sentence] = {
@@ -36,7 +37,7 @@ _DETAILS: Mapping[RecordState, Sentence] = {
 _DOUBTS: Mapping[Doubt, Sentence] = {
     "kind": Sentence("The log never tells that of this kind of record"),
     "retention": Sentence("{agency} may no longer keep records of that age"),
-    "format": Sentence("The ledger has not always logged such changes since the day of recording"),
+    "format": Sentence("This ledger has not always logged such changes"),
     "moved": Sentence("A repair of the log has moved the entry"),
     "cut_short": Sentence("A vote has cut later entries off the log"),
 }

@@ -73,6 +73,8 @@ def open_link(link: CertificateLink, ledger_id: bytes) -> NamedProof | RecordSta
             return RecordState.WITHDRAWN
         case {"fate": "replaced"}:
             return RecordState.CORRECTED
+        case {"fate": "suspect"}:
+            return RecordState.SUSPECT
         case {"ended": 1}:
             raise MissingData("this link has ended. The certificate may still be genuine: ask for a new one")
         case {"proof": str(proof), "sealed_name": bytes(sealed)} if proof:

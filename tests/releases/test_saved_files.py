@@ -1,5 +1,6 @@
-"""The files that 0.5.0 made for a family still verify. Their inventory is ignored.
+"""The files that 0.5.0 made for a family are still genuine, but their ledger logs no endings.
 
+Their inventory is ignored.
 Release 0.5.0 wrote the files in ``tests/vectors/saved``: a node's answer to ``see``, the output of
 ``prove --for-family``, and the dossier.
 """
@@ -20,9 +21,9 @@ TRUST = ("--from", FOLDER / "dossier.zip", "--ledger", LEDGER_ID)
 
 
 def test_an_old_saved_file_proves_each_record_and_no_completeness() -> None:
-    report = ask("verify", SAVED, *TRUST)
+    report = ask("verify", SAVED, *TRUST, code=3)
     kinds = [proven["kind"] for proven in report["proven"]]
-    assert report["verdict"] == "verified"
+    assert report["is_genuine"]
     assert kinds == ["notice", "enrolment", "subject_result", "family_key"]
     assert "whether the file has all of the person's records and their corrections" in report["unchecked"]
 
@@ -32,10 +33,10 @@ def test_an_inventory_changes_no_verdict(tmp_path: Path) -> None:
     raw, _ = members["inventory"]
     changed = tmp_path / "records.json"
     changed.write_text(json.dumps(members | {"inventory": [raw, "00" * 64]}))
-    assert say("verify", changed, *TRUST) == say("verify", SAVED, *TRUST)
+    assert say("verify", changed, *TRUST, code=3) == say("verify", SAVED, *TRUST, code=3)
 
 
-def test_an_old_proof_with_the_owner_part_verifies() -> None:
-    report = ask("verify", PROOF, *TRUST)
-    assert report["verdict"] == "verified"
-    assert report["shown"]["fields"]["subject_title"] == "Алгебра"
+def test_an_old_proof_with_the_owner_part_is_genuine() -> None:
+    report = ask("verify", PROOF, *TRUST, code=3)
+    assert report["is_genuine"]
+    assert report["proven"][0]["fields"]["subject_title"] == "Алгебра"

@@ -44,13 +44,13 @@ def test_no_vote_brings_schools_to_a_lasting_kind() -> None:
     assert mistakes
 
 
-def test_only_a_roster_with_a_lasting_kind_has_format_3() -> None:
+def test_a_lasting_kind_raises_a_roster_to_format_3() -> None:
     first, _ = compile_kinds(f"{COURSE}lasting = false\n".encode(), None)
-    world = World(["district"], opened=False, record_schema=first)
+    world = World(["district"], opened=False, record_schema=first, format=2)
     assert world.roster.format == 2 and b"lasting" not in world.roster.raw
 
     second, mistakes = compile_kinds((COURSE + DIPLOMA).encode(), first)
-    roster = world.next_roster(world.root_names, record_schema=second)
+    roster = world.next_roster(world.root_names, record_schema=second, format=2)
     assert not mistakes and roster.format == 3
     with pytest.raises(Malformed, match="format 3"):
         parse_roster(roster.raw.replace(b'"format": 3', b'"format": 2')).record_schema  # noqa: B018

@@ -13,6 +13,7 @@ from cli.main import pledger
 from ledger import codec
 from ledger.governance.public_records import Revoke
 from ledger.origin import Place
+from ledger.proofs.file_types import kind_of
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.proof import format_proof, parse_proof
@@ -61,7 +62,9 @@ def test_the_answer_says_what_is_proven(world: World) -> None:
     log = world.logs["district"]
     said = {"kind": "subject_result", "period": "2026/2027", "fields": record().fields}
     assert judge(world, shown(log)).value()["shown"] == said
-    report = judge(world, format_proof(receipt(log, 2)))
+    file = format_proof(receipt(log, 2))
+    assert codes(judge(world, file)) == ["record.none"]
+    report = verify_proof(file, MemorySource(world.tree()), world.ledger_id, expect="receipt")
     assert report.verdict == "verified" and report.bodies["withheld"] == 4 and "shown" not in report.value()
 
 
@@ -124,7 +127,7 @@ def test_an_entry_that_was_left_behind_is_not_proven() -> None:
     for by, is_revoked, broken in (
         ("stranger", False, ["record.proof"]),
         ("clerk", True, ["record.proof"]),
-        ("clerk", False, []),
+        ("clerk", False, ["record.fate"]),
     ):
         [log] = pinned_branches([0])
         sound = forked_logs.MemoryBranch(forked_logs.cut(log)).head
@@ -145,7 +148,7 @@ def test_an_entry_is_proven_whichever_branch_a_node_saw_first(is_main: bool) -> 
     files = certified(tree(main, branch, eras=(new,), shared=3), new)
     for level in ("leaf", "certified"):
         proof = format_proof(receipt(kept, 4))
-        report = verify_proof(proof, MemorySource(files), kept.world.ledger_id, level)  # type: ignore[arg-type]
+        report = verify_proof(proof, MemorySource(files), kept.world.ledger_id, level, "receipt")  # type: ignore[arg-type]
         assert (report.verdict, report.problems) == ("verified", ())
 
 
@@ -204,7 +207,8 @@ def certified_receipt(log: Log, witnesses: Iterable[str], index: int = 3) -> byt
 
 def at_level(log: Log, proof: bytes, level: Level = "certified") -> tuple[str, int, list[str]]:
     """Verdict, certified size and broken rules."""
-    report = verify_proof(proof, MemorySource(log.world.tree()), log.world.ledger_id, level)
+    source = MemorySource(log.world.tree())
+    report = verify_proof(proof, source, log.world.ledger_id, level, expect=kind_of(proof))
     [line] = report.logs
     return report.verdict, line.certified_size, codes(report)
 

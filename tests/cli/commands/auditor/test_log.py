@@ -195,7 +195,7 @@ def test_a_fork_is_reported_at_every_door(server: Server) -> None:
     logs = pinned([3, 2])
     ledger_id = logs[0].world.ledger_id.hex()
     server.play(Node(tree(*logs, shared=3)))
-    assert "this log has forked" in say("log", server.url, "--ledger", ledger_id)
+    assert "this log has forked" in say("log", server.url, "--ledger", ledger_id, code=8)
     assert ask("show", "district/1/1", server.url, "--ledger", ledger_id, code=8)["entry"]["index"] == 1
     with pytest.raises(pledger.VerificationError, match="forked"):
         pledger.read_log(server.url, ledger_id, agency="district")

@@ -37,7 +37,7 @@ def test_log_warns_beside_evidence(tmp_path: Path) -> None:
     shown, hidden = pinned([3, 2])
     files = tree(shown) | {"log/district/1/evidence/0": evidence_of(shown, hidden)}
     words = ("log", folder_with(files, tmp_path), "--ledger", shown.world.ledger_id.hex(), "--agency")
-    assert "this log has forked" in say(*words, "district")
+    assert "this log has forked" in say(*words, "district", code=8)
     [caveat] = ask(*words, "sport")["caveats"]
     assert "this copy of the ledger has problems" in caveat
 
