@@ -72,7 +72,7 @@ def test_the_conflicts_of_the_table_are_those_of_the_document() -> None:
 
 @pytest.mark.parametrize("verdict", ["leaf", "record"])
 def test_the_rules_stand_in_the_order_in_which_they_are_reported(verdict: str) -> None:
-    of_single_files = ("record.proof", "record.disputed", *ENDED.values())
+    of_single_files = ("record.proof", "record.disputed", "record.fate", "record.none", *ENDED.values())
     names = [name for name in RULES if RULES[name].verdict == verdict and name not in of_single_files]
     assert [name for name, *_ in RULE_ROW.findall(TEXT) if name in names] == names
 

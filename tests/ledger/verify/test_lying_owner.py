@@ -321,8 +321,8 @@ def test_the_proof_of_a_moved_entry_is_certified_with_its_repair() -> None:
     closed.take(closed.leaf(closed.private(RECORDS)))
     era = reopened([kept, closed], kept=head_of(kept.state))
     files = certified(tree(kept, closed, eras=(era,), shared=3), era)
-    assert proof_codes(closed, 3, files) == proof_codes(era, 1, files, "certified") == []
-    assert proof_codes(closed, 3, files, "certified") == []
+    assert proof_codes(closed, 3, files) == proof_codes(era, 1, files, "certified") == ["record.fate"]
+    assert proof_codes(closed, 3, files, "certified") == ["record.fate"]
 
 
 def test_a_proof_and_a_dossier_agree_on_the_entries_that_a_vote_has_kept() -> None:

@@ -174,7 +174,7 @@ def test_a_confirmed_form_is_a_proof(clerk: Clerk, deputy: Clerk, clock: MovedCl
     for days in (DAYS_TO_ERASE, DAYS_HIDDEN):
         clock.later(days)
         assert UNPROVEN not in news(clerk)
-        verdict = clerk.ask("verify", erased.hex()[:16])
+        verdict = clerk.ask("verify", erased.hex()[:16], code=3)
         assert (verdict["fate"], verdict["record"]) == ("erased", None)
     assert erased not in stored(clerk)
 
