@@ -103,7 +103,7 @@ def test_an_agency_folder_is_verified_unchanged_and_never_vouches_for_itself(
     assert founder.say("verify", folder).startswith("SELF-SIGNED")
     assert "belongs to ledger" in stranger.say("verify", folder, "--ledger", "ab" * 32, code=1)
     assert "anybody could have made it" in stranger.say("verify", folder, code=3)
-    monkeypatch.chdir(folder)  # now the default agency's folder
+    monkeypatch.chdir(folder)  # that does not make it the stranger's own ledger
     assert "anybody could have made it" in stranger.say("verify", ".", code=3)
     assert contents() == before
     with closing(sqlite3.connect(folder / "data/log.db", isolation_level=None)) as database:

@@ -82,6 +82,8 @@ def test_a_partner_of_the_previous_release_confirms_but_cannot_rule_a_loss_out_a
     old = Program(Path(sys.executable), source_of(PREVIOUS, tmp_path))
 
     class WithOldPartner(District):
+        roster_format = 2  # the previous release cannot read a new ledger
+
         def serve(self, *names: str) -> None:
             if "centre" in names:
                 nodes.start(self.agencies["centre"], python=old.python)

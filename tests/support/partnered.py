@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from ledger.errors import StoreError
+from ledger.governance.roster import LATEST_FORMAT
 from ledger.records.slip import family_key, link_key
 from node.gossip.peer_client import PeerClient
 from node.partners import held_segments
@@ -39,8 +40,10 @@ PARTNERS = ("sport", "centre")
 class District:
     """A served agency among three, with a clerk, marks and a mother's opened slip."""
 
+    roster_format = LATEST_FORMAT
+
     def __init__(self, base: Path, nodes: Nodes, postgres: PostgresServer | None = None) -> None:
-        self.agencies = founded(base, THREE, replication=True)
+        self.agencies = founded(base, THREE, replication=True, format=self.roster_format)
         self.agency = self.agencies["district"]
         self.nodes = nodes
         self.root = Path(shutil.move(self.agency.directory / "keys" / "root.key", base))

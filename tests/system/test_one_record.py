@@ -69,7 +69,7 @@ def informants(report: dict[str, Any]) -> set[str]:
 
 def test_two_agencies_are_asked_and_the_issuer_learns_nothing(outsider: Outsider) -> None:
     assert informants(outsider.verify(outsider.proof)) == {"centre", "sport"}
-    assert sorted(outsider.asked(EXCERPT_PATH)) == ["centre", "sport"]
+    assert sorted(outsider.asked(EXCERPT_PATH)) == ["centre", "centre", "sport", "sport"]  # two questions
     assert outsider.asked("/log/") == []
     to_issuer = [request.path for name, request in outsider.sent if name == "district"]
     assert all(path.startswith(("/v1/cards", "/roster/")) for path in to_issuer)
