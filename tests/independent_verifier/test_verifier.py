@@ -397,10 +397,10 @@ def test_a_false_checkpoint_is_false_though_the_last_bundle_is_left_out() -> Non
     assert verifier.verify(files, world.ledger_id, "leaf")["verdict"] == "failed"
 
 
-@pytest.mark.parametrize("value", [b"1", b"4", b"true", b'"2"', b"null"])
-def test_the_number_of_a_format_is_2_or_3(value: bytes) -> None:
+@pytest.mark.parametrize("value", [b"1", b"5", b"true", b'"2"', b"null"])
+def test_the_number_of_a_format_is_2_to_4(value: bytes) -> None:
     world = World()
-    raw = world.roster.raw.replace(b'"format": 2', b'"format": ' + value)
+    raw = world.roster.raw.replace(b'"format": 4', b'"format": ' + value)
     files = {"roster/1.json": raw, "roster/1.note": world.signatures}
     assert codes(agreed(files, roster_hash(raw))) == {"roster.form"}
 
