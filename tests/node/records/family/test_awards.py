@@ -5,6 +5,8 @@ from __future__ import annotations
 import base64
 import gzip
 import json
+from contextlib import closing
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -14,7 +16,7 @@ from node.records.family.awards import Awards
 from node.scheduler import finish
 from tests.support.agencies import mark
 from tests.support.memory_ledger import HOUR, record
-from tests.support.school import ANNA, BORIS, CERTIFICATE, Parent, School, opened
+from tests.support.school import ANNA, BORIS, CERTIFICATE, Parent, School, new_school, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS
 
 pytestmark = pytest.mark.slow
@@ -96,13 +98,16 @@ def test_an_award_is_revoked_with_its_ending(school: School, parent: Parent, cha
     assert valid_bits(school) == 2
 
 
-def test_the_list_does_not_show_when_a_record_without_an_ending_was_corrected(
-    school: School, parent: Parent
+@pytest.mark.parametrize(("roster_format", "bits"), [(3, 2), (4, 0)])
+def test_the_list_shows_when_a_mark_was_corrected_only_if_the_log_does(
+    tmp_path: Path, roster_format: int, bits: int
 ) -> None:
-    place_of(parent, ANNA[2].hash)
+    school = new_school(tmp_path, roster_format)
+    place_of(opened(school.print_slip("anna")), ANNA[2].hash)
     school.enter(mark("anna", number=5, supersedes=ANNA[2].hash, value="4"), number=5)
     school.restart()
-    assert valid_bits(school) == 2
+    with closing(school.node):
+        assert valid_bits(school) == bits
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from ledger.governance.public_records import Revoke
+from ledger.records.endings import sort_of
 from ledger.records.portfolio import Portfolio
 from ledger.records.record import Record
 from node.scheduler import finish
@@ -80,7 +81,8 @@ def test_what_was_set_aside_is_no_record_and_a_withdrawal_in_it_acts(net: Net) -
     moved = [one_entry(net, record, number) for number, record in enumerate(made, 1)]
     fork_with(net, [net.agencies[OWNER].enrol(ANNA)], pupils(net, [1]), moved)
     planned_era = mend(net, revokes=(Revoke(key=key(f"{OWNER} clerk").public_key, suspect_from=None),))
-    assert len(planned_era.plan.lists.rejected) == 2 and not planned_era.plan.lists.moved
+    assert len(planned_era.plan.lists.rejected) == 2
+    assert [sort_of(leaf.header) for leaf in planned_era.plan.lists.moved] == ["ending"]
     assert {wrong.hash, made[1].hash}.isdisjoint(portfolio(net).live)
     take(net, [net.agencies[OWNER].grant("second")])
     submit = net.peers[OWNER].submit
