@@ -230,7 +230,7 @@ def test_verify_does_not_call_a_damaged_record_ended(district: District) -> None
     [mark] = district.marks
     damage(district.agency, mark, DELETED)
     said = district.clerk.type("verify", mark.hex()).stdout
-    assert "may no longer be current" in said and "is damaged" in said
+    assert "no withdrawal" in said and "is damaged" in said
     wait_listed(district.agency)
     catch_up(district.clerk)
     assert district.clerk.ask("verify", mark.hex())["fate"] == "live"

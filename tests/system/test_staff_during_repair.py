@@ -123,7 +123,7 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     assert "1 entry was moved into the repaired log, and has a new receipt" in said.stderr
     assert listed(colleague)[lone]["certified"] and len(colleague.ask("show", lone)["earlier_receipts"]) == 1
     assert "moved the entry from district/1/5" in colleague.type("show", lone).stdout
-    verify_proofs(town, colleague, tmp_path / "colleague-proofs", [lone])
+    verify_proofs(town, colleague, tmp_path / "colleague-proofs", [lone], are_moved=True)
 
 
 def test_an_entry_reads_forked_until_the_repair_and_then_verifies_at_its_new_place(town: Town) -> None:
@@ -149,7 +149,9 @@ def test_a_workspace_from_an_older_backup_follows_the_new_era_at_once(town: Town
     assert restored.workspace.target().log.name == SECOND
 
 
-def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) -> None:
+def verify_proofs(
+    town: Town, clerk: Clerk, tmp_path: Path, entries: list[str], *, are_moved: bool = False
+) -> None:
     """Assert that proofs of the entries hold at the level certified, by file and over the network."""
     ledger = ("--ledger", town.district.world.ledger_id.hex())
     sources = [f"--from={agency.url}" for agency in town.agencies.values()]
@@ -163,8 +165,9 @@ def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) 
         [record] = clerk.ask("show", entry)["records"]
         proof = tmp_path / f"{entry}.json"
         assert clerk.ask("prove", record["record"], "-o", proof)["certified"]
-        checked = clerk.ask("verify", proof, *ledger, "--from", dossier, "--level", "certified")
-        assert checked["verdict"] == "verified", checked
+        checked = clerk.ask("verify", proof, *ledger, "--from", dossier, "--level", "certified", code=None)
+        codes = [problem["code"] for problem in checked["problems"]]
+        assert checked["is_genuine"] and codes == (["record.fate"] if are_moved else []), checked
         waited = clerk.ask("prove", "--receipt", entry, "-o", tmp_path / "waited", "--timeout", "1")
         assert waited["certified"]
 
