@@ -110,7 +110,7 @@ def settle(session: Session, finding: Finding, choice: Choice) -> EnteredRequest
             decide_name(session, pseudonym, change, change.after if choice == "keep" else change.before)
         case SuspectAct(sort=sort) if sort in ("request", "slip") or choice == "undo":
             pupil = session.register.with_pupil(finding.pseudonym)
-            assert pupil is not None, "the node is asked only about the register's pupils"
+            assert pupil is not None  # the node is asked only about the register's pupils
             return _ask_node(session, pupil, finding, choice)
         case SuspectAct():
             note_checked(session.store, [finding.id], session.signer.public_key)

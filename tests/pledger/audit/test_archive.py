@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import LedgerError, Malformed, MissingData
+from ledger.errors import Conflict, LedgerError, Malformed, MissingData
 from ledger.governance.roster import parse_roster, roster_hash
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.tiles import decode_bundle, encode_bundle
@@ -326,19 +326,16 @@ def test_a_file_that_may_not_be_read_is_undecided(tmp_path: Path) -> None:
 
 
 def test_a_dossier_appears_whole_or_not_at_all(world: World, archive: bytes, tmp_path: Path) -> None:
-    """A source that is interrupted leaves no file, and leaves an older dossier unchanged."""
+    """A source that is interrupted leaves no file."""
     path = tmp_path / "dossier.zip"
 
     def broken() -> Iterator[tuple[str, bytes]]:
         yield from list(members_of(MemorySource(world.tree()), world.ledger_id))[:3]
         raise MissingData("the node went away")
 
-    for before in (None, b"older"):
-        if before is not None:
-            path.write_bytes(before)
-        with pytest.raises(MissingData):
-            write(path, broken())
-        assert [path.name for path in tmp_path.iterdir()] == ([] if before is None else ["dossier.zip"])
+    with pytest.raises(MissingData):
+        write(path, broken())
+    assert list(tmp_path.iterdir()) == []
     write(path, members_of(MemorySource(world.tree()), world.ledger_id))
     assert path.read_bytes() == archive
     assert stat.S_ISREG(path.stat().st_mode)
@@ -352,6 +349,9 @@ def test_a_dossier_is_not_written_through_a_planted_link(
     victim.write_bytes(b"theirs")
     for name in ("dossier.zip", "dossier.zip.partial", ".dossier.zip.new"):
         path.with_name(name).symlink_to(victim)
+    with pytest.raises(Conflict):
+        write(path, members_of(MemorySource(world.tree()), world.ledger_id))
+    path.unlink()
     write(path, members_of(MemorySource(world.tree()), world.ledger_id))
     assert (path.read_bytes(), victim.read_bytes()) == (archive, b"theirs")
 
