@@ -460,7 +460,7 @@ def test_kill_9_at_the_moment_of_the_erasure(tmp_path: Path, moment: str, state:
     assert ended.returncode == -signal.SIGKILL
     opened = replace(agency, directory=other / "district").node(found=False)
     try:
-        assert opened.own.sequencer.state.size == 5
+        assert opened.own.sequencer.state.size == 6, "the withdrawal and its ending are in the log"
         assert opened.stores.bodies.state(ANNA[2].hash) == state
         if state == "held":
             confirm(opened, agency, misfile(ANNA[2]))
