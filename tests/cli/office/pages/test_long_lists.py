@@ -160,7 +160,7 @@ def test_a_verdict_says_how_many_problems_and_notes_are_not_shown(
         "headline": "failed",
         "logs": [],
         "causes": list(range(size)),
-        "problems": [{"log": None, "index": index} for index in range(size)],
+        "problems": [{"code": "leaf.form", "log": None, "index": index} for index in range(size)],
         "said": {
             "meaning": [],
             "caveats": [],
