@@ -167,8 +167,8 @@ def test_a_forged_diplomas_link_warns_and_then_says_withdrawn(school: School, of
     forged = rows(school.laptop, award(school.laptop, "Surgery", "ana"))["ana"]
     rows(school.laptop, honest)
     school.report()
-    said = verdict(school, forged, 3)
-    assert "do not rely on this certificate" in said and "genuine" not in said
+    said = verdict(school, forged, 8)
+    assert "DISPUTED" in said and "reported stolen" in said and "genuine" not in said
 
     decide(office, "Undo", "Surgery")
     office.press("Sign")
