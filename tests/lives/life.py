@@ -1,0 +1,344 @@
+"""Draws the steps of a school's life from a seed, and compares all interfaces with the model after each.
+
+Every choice depends on the seed and the model alone, so a seed replays a failure.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterable, Sequence
+from datetime import date, timedelta
+from pathlib import Path
+from typing import TypeVar
+
+from tests.lives.model import DAYS_TO_ERASE, Erasure, Model, Pupil, Version
+from tests.lives.observers.everybody import ways_of_others, ways_of_staff
+from tests.lives.observers.way import Outcome, Way
+from tests.lives.school import DIPLOMA, LICENCE, SORTS, School, open_school
+from tests.lives.table import CHANGES
+from tests.support.clerks import Clerk
+
+Item = TypeVar("Item")
+
+STEPS = (
+    *["record"] * 2,
+    *["correct", "withdraw", "ask_to_erase", "undo"] * 2,
+    *("club_record", "renew", "dispute", "restrict", "leave", "steal", "mend"),
+    *("restore_computer", "restore_node", "night", "fortnight"),
+)
+"""A life draws these without putting them back, and then begins again."""
+STEPS_IN_A_LIFE = len(STEPS)
+_FOR_EACH_RECORD = ("show", "file", "link")
+"""These uses cost requests for each record. After a step they are tried on those whose state has changed, and
+on one more."""
+
+
+class NothingToDo(Exception):  # noqa: N818 - no error
+    """The step makes no sense now."""
+
+
+class Life:
+    """Each step is a method, which acts through the interfaces and tells the model."""
+
+    def __init__(self, school: School, seed: int) -> None:
+        self.story = list[str]()
+        self._school = school
+        self._random = random.Random(seed)
+        self._model = Model()
+        self._checked = dict[str, tuple[str, ...]]()
+        """The state of each record at the last comparison."""
+
+    def play(self, steps: int) -> None:
+        for _ in range(2):
+            self._enrol()
+            self.record()
+        self._compare()
+        left = list[str]()
+        for _ in range(steps):
+            left = left or self._random.sample(STEPS, len(STEPS))
+            if not self._take_first_possible(left):
+                left.clear()
+                self.record()
+            self._compare()
+
+    def _take_first_possible(self, steps: list[str]) -> bool:
+        for step in steps:
+            try:
+                getattr(self, step)()
+            except NothingToDo:
+                continue
+            steps.remove(step)
+            return True
+        return False
+
+    # Staff
+
+    def record(self) -> None:
+        self._record(self._school.clerk, "the clerk")
+
+    def club_record(self) -> None:
+        kind = self._school.kind_of_clubs
+        pupil = self._choose(pupil for pupil in self._pupils_here() if kind not in pupil.erasures)
+        self._sign(self._school.new_club(), "a club", pupil, kind)
+
+    def correct(self) -> None:
+        if version := self._try_change("correct"):
+            self._replaced(self._school.clerk, version, version.record.next_result)
+
+    def renew(self) -> None:
+        if version := self._try_change("renew"):
+            self._replaced(self._school.clerk, version, version.record.result)
+
+    def withdraw(self) -> None:
+        if version := self._try_change("withdraw"):
+            version.flags.add("withdrawn")
+
+    def leave(self) -> None:
+        pupil = self._choose(self._pupils_here())
+        self._tell(f"{pupil.name} leaves")
+        club = self._school.new_club()
+        self._school.leave(pupil.name, date.today())
+        pupil.has_left = True
+        if self._school.kind_of_clubs not in pupil.erasures:
+            self._sign(club, "a club", pupil, self._school.kind_of_clubs)
+
+    def restore_computer(self) -> None:
+        has_records = self._choose((True, False))
+        self._tell(f"the computer is restored {'with' if has_records else 'without'} its records")
+        self._school.restore_computer(has_records=has_records)
+        self._school.catch_up()
+
+    # Families
+
+    def dispute(self) -> None:
+        undisputed = (one for one in self._model.versions if "objected" not in one.state)
+        version = self._choose(one for one in undisputed if one.allows("read"))
+        self._tell(f"the family disputes {_name_of(version)}")
+        version.pupil.objections[version.record.title] = self._school.dispute(version.record)
+
+    def restrict(self) -> None:
+        pupil = self._choose(pupil for pupil in self._model.pupils if not pupil.restriction)
+        self._tell(f"the family of {pupil.name} forbids showing")
+        pupil.restriction = self._school.restrict(pupil.name)
+
+    def ask_to_erase(self) -> None:
+        version = self._choose(
+            one for one in self._model.versions if one.record.kind not in one.pupil.erasures
+        )
+        pupil = version.pupil
+        kind = version.record.kind
+        self._tell(f"the family of {pupil.name} asks to erase each {kind}")
+        pupil.erasures[kind] = Erasure(self._school.ask_to_erase(pupil.name, kind), date.today())
+
+    def undo(self) -> None:
+        pupils = self._model.pupils
+        wishes = [
+            *((pupil, "erasure", kind) for pupil, kind, _ in self._model.waiting_erasures()),
+            *((pupil, "objection", title) for pupil in pupils for title in pupil.objections),
+            *((pupil, "restriction", "showing") for pupil in pupils if pupil.restriction),
+        ]
+        pupil, what, about = self._choose(wishes)
+        self._tell(f"the family of {pupil.name} undoes its {what} ({about})")
+        if what == "erasure":
+            wish = pupil.erasures.pop(about).wish
+        elif what == "objection":
+            wish = pupil.objections.pop(about)
+        else:
+            wish = pupil.restriction
+            pupil.restriction = None
+        self._school.undo(pupil.name, wish)
+
+    # A theft
+
+    def steal(self) -> None:
+        """A thief records, and changes an honest record. His file may reach the clerk before the report."""
+        school = self._school
+        laptop = school.new_colleague()
+        honest = [one for one in self._of_school() if one.allows("correct")]
+        self._record(laptop, "a thief", "suspect")
+        if honest:
+            version = self._choose(honest)
+            self._tell(f"the thief corrects {_name_of(version)}")
+            school.correct(laptop, version.record, version.record.next_result)
+            self._replaced(laptop, version, version.record.next_result, "suspect")
+        is_exchanged = self._choose((True, False))
+        self._tell(f"the theft is reported {'after' if is_exchanged else 'without'} an exchange of files")
+        if is_exchanged:
+            school.exchange_files(laptop, school.clerk)
+        else:
+            school.empty_shared_folder()
+        school.report_stolen(laptop)
+
+    def mend(self) -> None:
+        """The clerk keeps or withdraws each suspect record that she can see."""
+        suspect = [one for one in self._model.versions if "suspect" in one.flags and one.allows("read")]
+        self._choose(suspect)
+        for version in suspect:
+            if self._choose((True, False)):
+                self._tell(f"the clerk vouches for {_name_of(version)}")
+                self._school.clerk.type("correct", version.record.id, "--yes")
+                self._replaced(self._school.clerk, version, version.record.result)
+            else:
+                self._tell(f"the clerk withdraws {_name_of(version)}")
+                self._school.withdraw(self._school.clerk, version.record)
+                version.flags.add("withdrawn")
+
+    # The agency, and time
+
+    def restore_node(self) -> None:
+        """The node loses the clerk's newest work. Afterwards the families confirm what the loss has paused."""
+        self._tell("the node is backed up")
+        with self._school.node_losing():
+            self._take_first_possible([*self._random.sample(["withdraw", "correct"], 2), "record"])
+            self._tell("the node is restored")
+        for pupil in self._model.pupils:
+            self._school.resume_links(pupil.name)
+        for pupil, kind, erasure in self._model.waiting_erasures():
+            erasure.wish = self._school.ask_to_erase(pupil.name, kind)
+
+    def night(self) -> None:
+        days = [(date.today() - erasure.asked_on).days for *_, erasure in self._model.waiting_erasures()]
+        if max(days, default=0) + 1 >= DAYS_TO_ERASE:
+            raise NothingToDo
+        self._tell("a night passes")
+        self._school.pass_night()
+
+    def fortnight(self) -> None:
+        self._tell("a fortnight passes")
+        self._school.pass_fortnight()
+        for *_, erasure in self._model.waiting_erasures():
+            erasure.is_done = True
+
+    # Parts of steps
+
+    def _tell(self, event: str) -> None:
+        self.story.append(event)
+
+    def _choose(self, items: Iterable[Item]) -> Item:
+        if not (choices := list(items)):
+            raise NothingToDo
+        return self._random.choice(choices)
+
+    def _pupils_here(self) -> list[Pupil]:
+        return [pupil for pupil in self._model.pupils if not pupil.has_left]
+
+    def _of_school(self) -> list[Version]:
+        return [version for version in self._model.versions if not version.record.is_of_club]
+
+    def _enrol(self) -> None:
+        pupil = Pupil(f"p{len(self._model.pupils) + 1}")
+        self._tell(f"{pupil.name} is enrolled")
+        self._school.enrol(pupil.name)
+        self._model.pupils.append(pupil)
+
+    def _record(self, computer: Clerk, who: str, *flags: str) -> None:
+        """Sign a new fact. If no pupil can get one, enrol another."""
+        here = self._pupils_here()
+        places = [
+            (pupil, kind) for pupil in here for kind in self._school.kinds if kind not in pupil.erasures
+        ]
+        if places:
+            self._sign(computer, who, *self._choose(places), *flags)
+        else:
+            self._enrol()
+            self._record(computer, who, *flags)
+
+    def _sign(self, computer: Clerk, who: str, pupil: Pupil, kind: str, *flags: str) -> None:
+        may_expire = kind in (DIPLOMA, LICENCE)
+        expires = self._choose((None, date.today() + timedelta(days=3))) if may_expire else None
+        self._tell(f"{who} records a {kind} of {pupil.name}")
+        record = self._school.record(computer, pupil.name, kind, expires=expires)
+        self.story[-1] += f": {record.title}"
+        self._hand_out(computer, self._model.add(record, pupil, *flags))
+
+    def _replaced(self, computer: Clerk, old: Version, result: str, *flags: str) -> None:
+        record = self._school.successor(computer, old.record, result)
+        self._hand_out(computer, self._model.replace(old, record, *flags))
+
+    def _hand_out(self, computer: Clerk, version: Version) -> None:
+        """A thief's record is not suspect until the theft is reported."""
+        if set(version.state) <= {"suspect", "expired"}:
+            self._school.hand_out(computer, version.record)
+
+    def _try_change(self, use: str) -> Version | None:
+        """Try a change in any way, mostly on a record that allows it; return the version if it has ended."""
+        ways = [way for way in ways_of_staff(self._school) if way.use == use]
+        tries = [(version, way) for version in self._of_school() for way in ways if _can_try(version, way)]
+        allowed = [(version, way) for version, way in tries if version.allows(use)]
+        version, way = self._choose(allowed if allowed and self._random.random() < 0.7 else tries)
+        self._tell(f"the clerk tries to {use} {_name_of(version)} by {way.name}")
+        self._check(version, way)
+        return version if version.allows(use) else None
+
+    # The comparison
+
+    def _compare(self) -> None:
+        """Try the ways that must be fresh by themselves first, and then those of a computer that catches up."""
+        school = self._school
+        school.wait_until_published()
+        versions = self._model.versions
+        changed = [one for one in versions if self._checked.get(one.record.id) != one.state]
+        sample = [*changed, self._choose(versions)]
+        ways = [way for way in (*ways_of_staff(school), *ways_of_others(school)) if way.use not in CHANGES]
+        self._random.shuffle(ways)
+        for way in ways:
+            if way.use == "show":
+                self._check_all(way, sample)
+        school.catch_up()
+        for way in ways:
+            if way.use != "show":
+                self._check_all(way, sample if way.use in _FOR_EACH_RECORD else versions)
+        school.check_no_internal_error()
+        self._checked = {version.record.id: version.state for version in versions}
+
+    def _check_all(self, way: Way, versions: Sequence[Version]) -> None:
+        for version in versions:
+            if self._can_observe(version, way):
+                self._check(version, way)
+
+    def _can_observe(self, version: Version, way: Way) -> bool:
+        handed_out = self._school.handed_out.get(version.record.id)
+        if way.use in ("stand", "file", "link") and not handed_out:
+            return False
+        if way.use == "link" and not handed_out.link:
+            return False
+        if version.record.is_of_club and not way.knows_clubs:
+            return False
+        if way.use == "export" and self._model.has_twin(version):
+            return False
+        return way.fits(version.record.kind)
+
+    def _check(self, version: Version, way: Way) -> None:
+        outcome = way.attempt(version.record)
+        self._school.check_no_internal_error()
+        if way.use in ("file", "link"):
+            cell = version.exit_code(way.use)
+        else:
+            cell = "yes" if version.allows(way.use) else "-"
+        expected = Outcome(cell, outcome.flags and version.state)
+        assert outcome == expected, f"{way.use} of {_name_of(version)} by {way.name}: {outcome}"
+
+
+def _can_try(version: Version, way: Way) -> bool:
+    """An entry's id stands for the latest versions of its records, and only in an entry of new facts."""
+    is_meant = "ENTRY" not in way.name or (version.is_first and not version.has_ended)
+    return is_meant and way.fits(version.record.kind)
+
+
+def _name_of(version: Version) -> str:
+    record = version.record
+    return f"{record.title} = {record.result} [{' '.join(version.state) or 'live'}]"
+
+
+def play(seed: int, folder: Path, steps: int = STEPS_IN_A_LIFE) -> list[str]:
+    """Play a life, and return its story. An exception gets a note with the seed and the story so far."""
+    sort = SORTS[seed % len(SORTS)]
+    with open_school(sort, folder) as school:
+        life = Life(school, seed)
+        try:
+            life.play(steps)
+        except Exception as error:
+            command = f"python -m tests.lives --first {seed} --seeds 1 --steps {steps}"
+            error.add_note("\n  ".join([f"seed {seed} ({sort}); to replay: {command}", *life.story]))
+            raise
+    return life.story

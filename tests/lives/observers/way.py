@@ -1,0 +1,49 @@
+"""The form in which every observer describes its interface."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from typing import NamedTuple
+
+from tests.lives.school import Signed
+
+
+class Outcome(NamedTuple):
+    """What an interface has answered about a record."""
+
+    cell: str
+    """As in `tests.lives.table`: "yes", "-", or an exit code."""
+    flags: tuple[str, ...] | None = None
+    """The state that it has told; None if it tells none."""
+
+
+class Way(NamedTuple):
+    """A way to try a use. ``use`` is a column of `tests.lives.table`."""
+
+    use: str
+    name: str
+    attempt: Callable[[Signed], Outcome]
+    is_local: bool = False
+    """Whether it works from the computer's own copies. Then it needs no node."""
+    knows_clubs: bool = False
+    """Whether it reaches the records of clubs, which no computer of the school has."""
+    kinds: Collection[str] = ()
+    """The kinds of records for which it exists; nothing stands for all."""
+
+    def fits(self, kind: str) -> bool:
+        return not self.kinds or kind in self.kinds
+
+
+def allowed(is_allowed: object) -> Outcome:
+    return Outcome("yes" if is_allowed else "-")
+
+
+def listed(flags: Iterable[str] | None) -> Outcome:
+    """Return the outcome of a list that has a record with these flags; None stands for a missing record."""
+    return allowed(False) if flags is None else Outcome("yes", tuple(flags))
+
+
+def is_in_csv(record: Signed, file: bytes) -> bool:
+    """Return whether an export has a row with the record's title and result."""
+    rows = file.decode("utf-8-sig").splitlines()
+    return any(f'"{record.title}"' in row and f'"{record.result}"' in row for row in rows)
