@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from datetime import date, timedelta
 from pathlib import Path
 from typing import TypeVar
 
 from tests.lives.model import DAYS_TO_ERASE, Erasure, Model, Pupil, Version
 from tests.lives.observers.everybody import ways_of_others, ways_of_staff
+from tests.lives.observers.office import Office
 from tests.lives.observers.way import Outcome, Way
 from tests.lives.school import DIPLOMA, LICENCE, SORTS, School, open_school
 from tests.lives.table import CHANGES
@@ -28,12 +30,10 @@ STEPS = (
 )
 """A life draws these without putting them back, and then begins again."""
 STEPS_IN_A_LIFE = len(STEPS)
-_FOR_EACH_RECORD = ("show", "file", "link")
-"""These uses cost requests for each record. After a step they are tried on those whose state has changed, and
-on one more."""
+_WAYS_OUT = ("show", "export")
 
 
-class NothingToDo(Exception):  # noqa: N818 - no error
+class NothingToDo(Exception):
     """The step makes no sense now."""
 
 
@@ -83,11 +83,11 @@ class Life:
 
     def correct(self) -> None:
         if version := self._try_change("correct"):
-            self._replaced(self._school.clerk, version, version.record.next_result)
+            self._replaced(version, version.record.next_result)
 
     def renew(self) -> None:
         if version := self._try_change("renew"):
-            self._replaced(self._school.clerk, version, version.record.result)
+            self._replaced(version, version.record.result)
 
     def withdraw(self) -> None:
         if version := self._try_change("withdraw"):
@@ -154,13 +154,10 @@ class Life:
         """A thief records, and changes an honest record. His file may reach the clerk before the report."""
         school = self._school
         laptop = school.new_colleague()
-        honest = [one for one in self._of_school() if one.allows("correct")]
+        honest = [one for one in self._of_school() if one.allows("correct") and "suspect" not in one.flags]
         self._record(laptop, "a thief", "suspect")
         if honest:
-            version = self._choose(honest)
-            self._tell(f"the thief corrects {_name_of(version)}")
-            school.correct(laptop, version.record, version.record.next_result)
-            self._replaced(laptop, version, version.record.next_result, "suspect")
+            self._forge(laptop, self._choose(honest))
         is_exchanged = self._choose((True, False))
         self._tell(f"the theft is reported {'after' if is_exchanged else 'without'} an exchange of files")
         if is_exchanged:
@@ -169,24 +166,46 @@ class Life:
             school.empty_shared_folder()
         school.report_stolen(laptop)
 
+    def _forge(self, laptop: Clerk, version: Version) -> None:
+        if self._random.random() < 0.6:
+            self._tell(f"the thief corrects {_name_of(version)}")
+            record = self._school.correct(laptop, version.record)
+            self._hand_out(laptop, self._model.replace(version, record, "suspect"))
+        else:
+            self._tell(f"the thief withdraws {_name_of(version)}")
+            version.thiefs_withdrawal = self._school.withdraw(laptop, version.record)
+            version.flags.add("withdrawn")
+
     def mend(self) -> None:
-        """The clerk keeps or withdraws each suspect record that she can see."""
-        suspect = [one for one in self._model.versions if "suspect" in one.flags and one.allows("read")]
-        self._choose(suspect)
+        """The clerk keeps or undoes each deed of a thief that she can see."""
+        versions = [one for one in self._of_school() if one.allows("tell")]
+        suspect = [one for one in versions if "suspect" in one.flags and not one.has_ended]
+        withdrawn = [one for one in versions if one.thiefs_withdrawal]
+        if not (suspect or withdrawn):
+            raise NothingToDo
         for version in suspect:
-            if self._choose((True, False)):
-                self._tell(f"the clerk vouches for {_name_of(version)}")
-                self._school.clerk.type("correct", version.record.id, "--yes")
-                self._replaced(self._school.clerk, version, version.record.result)
+            if self._decide(version, version.record.id, "the thief's"):
+                self._replaced(version, version.record.result)
+            elif version.before:
+                self._replaced(version, version.before.record.result)
             else:
-                self._tell(f"the clerk withdraws {_name_of(version)}")
-                self._school.withdraw(self._school.clerk, version.record)
                 version.flags.add("withdrawn")
+        for version in withdrawn:
+            if not self._decide(version, version.thiefs_withdrawal, "the withdrawal of"):
+                record = self._school.live_version(version.record, version.record.result)
+                self._hand_out(self._school.clerk, self._model.add(replace(record, entry=""), version.pupil))
+            version.thiefs_withdrawal = ""
+
+    def _decide(self, version: Version, item: str, what: str) -> bool:
+        is_kept = self._choose((True, False))
+        self._tell(f"the clerk {'keeps' if is_kept else 'undoes'} {what} {_name_of(version)}")
+        Office(self._school).decide(item, is_kept=is_kept)
+        return is_kept
 
     # The agency, and time
 
     def restore_node(self) -> None:
-        """The node loses the clerk's newest work. Afterwards the families confirm what the loss has paused."""
+        """The node loses the clerk's newest work. Then the families confirm what the loss has paused."""
         self._tell("the node is backed up")
         with self._school.node_losing():
             self._take_first_possible([*self._random.sample(["withdraw", "correct"], 2), "record"])
@@ -251,9 +270,9 @@ class Life:
         self.story[-1] += f": {record.title}"
         self._hand_out(computer, self._model.add(record, pupil, *flags))
 
-    def _replaced(self, computer: Clerk, old: Version, result: str, *flags: str) -> None:
-        record = self._school.successor(computer, old.record, result)
-        self._hand_out(computer, self._model.replace(old, record, *flags))
+    def _replaced(self, old: Version, result: str) -> None:
+        record = self._school.live_version(old.record, result)
+        self._hand_out(self._school.clerk, self._model.replace(old, record))
 
     def _hand_out(self, computer: Clerk, version: Version) -> None:
         """A thief's record is not suspect until the theft is reported."""
@@ -273,7 +292,10 @@ class Life:
     # The comparison
 
     def _compare(self) -> None:
-        """Try the ways that must be fresh by themselves first, and then those of a computer that catches up."""
+        """Try the ways out before the computer catches up, because they must ask the node by themselves.
+
+        The costly ways are tried on the records whose state has changed, and on one more.
+        """
         school = self._school
         school.wait_until_published()
         versions = self._model.versions
@@ -281,20 +303,17 @@ class Life:
         sample = [*changed, self._choose(versions)]
         ways = [way for way in (*ways_of_staff(school), *ways_of_others(school)) if way.use not in CHANGES]
         self._random.shuffle(ways)
-        for way in ways:
-            if way.use == "show":
-                self._check_all(way, sample)
+        self._check_all([way for way in ways if way.use in _WAYS_OUT], sample)
         school.catch_up()
-        for way in ways:
-            if way.use != "show":
-                self._check_all(way, sample if way.use in _FOR_EACH_RECORD else versions)
+        self._check_all([way for way in ways if way.use not in _WAYS_OUT], sample)
         school.check_no_internal_error()
         self._checked = {version.record.id: version.state for version in versions}
 
-    def _check_all(self, way: Way, versions: Sequence[Version]) -> None:
-        for version in versions:
-            if self._can_observe(version, way):
-                self._check(version, way)
+    def _check_all(self, ways: Sequence[Way], sample: Sequence[Version]) -> None:
+        for way in ways:
+            for version in sample if way.is_costly else self._model.versions:
+                if self._can_observe(version, way):
+                    self._check(version, way)
 
     def _can_observe(self, version: Version, way: Way) -> bool:
         handed_out = self._school.handed_out.get(version.record.id)
@@ -320,8 +339,8 @@ class Life:
 
 
 def _can_try(version: Version, way: Way) -> bool:
-    """An entry's id stands for the latest versions of its records, and only in an entry of new facts."""
-    is_meant = "ENTRY" not in way.name or (version.is_first and not version.has_ended)
+    """The id of one of the clerk's own entries stands for the latest versions of its records."""
+    is_meant = "ENTRY" not in way.name or (bool(version.record.entry) and not version.has_ended)
     return is_meant and way.fits(version.record.kind)
 
 

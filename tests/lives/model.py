@@ -40,7 +40,9 @@ class Version:
     record: Signed
     pupil: Pupil
     flags: set[str] = field(default_factory=set)
-    is_first: bool = True
+    before: Version | None = None
+    thiefs_withdrawal: str = ""
+    """The id of its suspect withdrawal, until the clerk has dealt with that."""
 
     @property
     def has_ended(self) -> bool:
@@ -82,7 +84,7 @@ class Model:
 
     def replace(self, old: Version, record: Signed, *flags: str) -> Version:
         old.flags.add("corrected")
-        self.versions.append(Version(record, old.pupil, set(flags), is_first=False))
+        self.versions.append(Version(record, old.pupil, set(flags), before=old))
         return self.versions[-1]
 
     def waiting_erasures(self) -> list[tuple[Pupil, str, Erasure]]:

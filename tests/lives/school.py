@@ -59,6 +59,7 @@ class Signed:
 
     id: str
     entry: str
+    """The clerk's own entry with the first version; "" if there is none."""
     pupil: str
     kind: str
     title: str
@@ -212,26 +213,31 @@ class School:
             [new] = (
                 self.program(computer).append(Fact(pupil, kind, fields, confirmed=["subject.new"])).records
             )
-            ids = {"id": new.id, "entry": new.entry}
+            ids = {"id": new.id, "entry": new.entry if computer is self.clerk else ""}
         about = {"pupil": pupil, "kind": kind, "title": title, "result": FIRST_RESULT, "expires": expires}
         return Signed(**ids, **about, is_of_club=computer.workspace.settings.is_issuer)
 
-    def correct(self, computer: Clerk, record: Signed, result: str, *options: str) -> Signed:
-        computer.type("correct", record.id, f"{record.result_field}={result}", "--yes", *options)
-        return self.successor(computer, record, result)
+    def correct(self, computer: Clerk, record: Signed, *options: str) -> Signed:
+        """Correct a record to its next result, and return the new version."""
+        cell = f"{record.result_field}={record.next_result}"
+        [change] = computer.ask("correct", record.id, cell, "--yes", *options)["mended"]
+        return replace(record, id=change["new"][0]["record"], result=record.next_result)
 
-    def withdraw(self, computer: Clerk, record: Signed, *options: str) -> None:
-        computer.type("withdraw", record.id, "--reason", "decision_changed", "--yes", *options)
+    def withdraw(self, computer: Clerk, record: Signed, *options: str) -> str:
+        """Withdraw a record, and return the id of the withdrawal."""
+        answer = computer.ask("withdraw", record.id, "--reason", "decision_changed", "--yes", *options)
+        return str(answer["mended"][0]["new"][0]["record"])
 
     def move(self, computer: Clerk, record: Signed, right_pupil: str, *, is_offline: bool = False) -> None:
         """Withdraw a record as misfiled, and give its fact to the right pupil."""
         refile(computer, record.id, right_pupil, offline=is_offline)
 
-    def successor(self, computer: Clerk, record: Signed, result: str) -> Signed:
-        """Return the version that has just replaced a record."""
-        [old] = computer.ask("show", record.id)["records"]
-        new = old["became"]["record"]
-        return replace(record, id=new, entry=computer.ask("show", new)["entry_id"], result=result)
+    def live_version(self, record: Signed, result: str) -> Signed:
+        """Return the version of a record that the clerk has just signed, which must have this result."""
+        rows = self.program().portfolio(record.pupil)
+        [new] = [row for row in rows if record.title in row.fields.values()]
+        assert new.fields[record.result_field] == result
+        return replace(record, id=new.id, result=result)
 
     def leave(self, pupil: str, last_day: date) -> None:
         self.program().leave(pupil, on=last_day, how="transferred")

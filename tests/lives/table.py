@@ -1,12 +1,13 @@
 """Spells out what each state of a record, and each pair of states, allows. Imports nothing of the program.
 
-The record is a diploma, which has every use. The columns are:
+Only a school prints report cards, and only a diploma is renewed and has a link. The columns are:
 
 ========  ==========================================================================================
 read      Staff see it as a present fact.
-recall    ``pledger show`` tells what has become of it.
+tell      ``pledger show`` tells what has become of it.
 copy      The same, on a computer that has lost its records and has got them back from the node.
 family    The family's page has it.
+object    That page offers to dispute it.
 print     A report card has it.
 export    A download has it.
 show      Staff or the family can make a proof, a certificate, an award or a link of it.
@@ -19,7 +20,7 @@ link      The exit code for the link that was handed out with it.
 ========  ==========================================================================================
 
 "yes" and "-" hold for every way of every interface. A record stays unsent only while the node is away, so
-"local" allows the ways that need no node. "." marks what cannot be tried, because nothing was handed out.
+"here" allows the ways that need no node. "." marks what cannot be tried, because nothing was handed out.
 Only a club's record is withheld after a leaving, and a club gives out no links.
 """
 
@@ -34,75 +35,75 @@ FLAGS = (
 """In the order in which the interfaces list them."""
 
 _TABLE = """
-state                    read  recall copy family print export show renew correct withdraw stand file link
-live                     yes   yes    yes  yes    yes   yes    yes  yes   yes     yes      yes   0    0
-refused                  -     yes    -    -      -     -      -    -     -       -        .     .    .
-erased                   -     -      -    -      -     -      -    -     -       -        -     3    3
-misfiled                 -     yes    yes  -      -     -      -    -     -       -        -     8    8
-withdrawn                -     yes    yes  yes    -     -      -    -     -       -        -     8    8
-corrected                -     yes    yes  yes    -     -      -    -     -       -        -     8    8
-hidden                   -     -      -    yes    -     -      -    -     -       yes      yes   0    3
-after_leaving            -     -      -    -      -     -      -    -     -       -        yes   0    .
-suspect                  yes   yes    yes  yes    -     -      -    -     yes     yes      -     8    3
-objected                 yes   yes    yes  yes    yes   yes    -    yes   yes     yes      yes   0    3
-restricted               yes   yes    yes  yes    yes   yes    -    yes   yes     yes      yes   0    3
-expired                  yes   yes    yes  yes    yes   yes    yes  yes   yes     yes      yes   8    8
-unsent                   local local  -    -      local -      -    local local   local    .     .    .
+state                    read tell copy family object print export show renew correct withdraw stand file link
+live                     yes  yes  yes  yes    yes    yes   yes    yes  yes   yes     yes      yes   0    0
+refused                  -    yes  -    -      -      -     -      -    -     -       -        .     .    .
+erased                   -    -    -    -      -      -     -      -    -     -       -        -     3    3
+misfiled                 -    yes  yes  -      -      -     -      -    -     -       -        -     8    8
+withdrawn                -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+corrected                -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+hidden                   -    -    -    yes    -      -     -      -    -     -       yes      yes   0    3
+after_leaving            -    -    -    -      -      -     -      -    -     -       -        yes   0    .
+suspect                  yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     8    8
+objected                 yes  yes  yes  yes    -      yes   yes    -    yes   yes     yes      yes   0    3
+restricted               yes  yes  yes  yes    yes    yes   yes    -    yes   yes     yes      yes   0    3
+expired                  yes  yes  yes  yes    yes    yes   yes    yes  yes   yes     yes      yes   8    8
+unsent                   here here -    -      -      here  -      -    -     here    here     .     .    .
 
-refused+restricted       -     yes    -    -      -     -      -    -     -       -        .     .    .
-refused+expired          -     yes    -    -      -     -      -    -     -       -        .     .    .
+refused+restricted       -    yes  -    -      -      -     -      -    -     -       -        .     .    .
+refused+expired          -    yes  -    -      -      -     -      -    -     -       -        .     .    .
 
-erased+misfiled          -     -      -    -      -     -      -    -     -       -        -     8    3
-erased+withdrawn         -     -      -    -      -     -      -    -     -       -        -     8    3
-erased+corrected         -     -      -    -      -     -      -    -     -       -        -     8    3
-erased+after_leaving     -     -      -    -      -     -      -    -     -       -        -     3    .
-erased+suspect           -     -      -    -      -     -      -    -     -       -        -     8    3
-erased+restricted        -     -      -    -      -     -      -    -     -       -        -     3    3
-erased+expired           -     -      -    -      -     -      -    -     -       -        -     8    3
+erased+misfiled          -    -    -    -      -      -     -      -    -     -       -        -     8    3
+erased+withdrawn         -    -    -    -      -      -     -      -    -     -       -        -     8    3
+erased+corrected         -    -    -    -      -      -     -      -    -     -       -        -     8    3
+erased+after_leaving     -    -    -    -      -      -     -      -    -     -       -        -     3    .
+erased+suspect           -    -    -    -      -      -     -      -    -     -       -        -     8    3
+erased+restricted        -    -    -    -      -      -     -      -    -     -       -        -     3    3
+erased+expired           -    -    -    -      -      -     -      -    -     -       -        -     8    3
 
-misfiled+hidden          -     -      -    -      -     -      -    -     -       -        -     8    8
-misfiled+after_leaving   -     -      -    -      -     -      -    -     -       -        -     8    .
-misfiled+suspect         -     yes    yes  -      -     -      -    -     -       -        -     8    8
-misfiled+restricted      -     yes    yes  -      -     -      -    -     -       -        -     8    8
-misfiled+expired         -     yes    yes  -      -     -      -    -     -       -        -     8    8
-misfiled+unsent          -     local  -    -      -     -      -    -     -       -        .     .    .
+misfiled+hidden          -    -    -    -      -      -     -      -    -     -       -        -     8    8
+misfiled+after_leaving   -    -    -    -      -      -     -      -    -     -       -        -     8    .
+misfiled+suspect         -    yes  yes  -      -      -     -      -    -     -       -        -     8    8
+misfiled+restricted      -    yes  yes  -      -      -     -      -    -     -       -        -     8    8
+misfiled+expired         -    yes  yes  -      -      -     -      -    -     -       -        -     8    8
+misfiled+unsent          -    here -    -      -      -     -      -    -     -       -        .     .    .
 
-withdrawn+hidden         -     -      -    yes    -     -      -    -     -       -        -     8    8
-withdrawn+after_leaving  -     -      -    -      -     -      -    -     -       -        -     8    .
-withdrawn+suspect        -     yes    yes  yes    -     -      -    -     -       -        -     8    8
-withdrawn+restricted     -     yes    yes  yes    -     -      -    -     -       -        -     8    8
-withdrawn+expired        -     yes    yes  yes    -     -      -    -     -       -        -     8    8
-withdrawn+unsent         -     local  -    -      -     -      -    -     -       -        .     .    .
+withdrawn+hidden         -    -    -    yes    -      -     -      -    -     -       -        -     8    8
+withdrawn+after_leaving  -    -    -    -      -      -     -      -    -     -       -        -     8    .
+withdrawn+suspect        -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+withdrawn+restricted     -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+withdrawn+expired        -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+withdrawn+unsent         -    here -    -      -      -     -      -    -     -       -        .     .    .
 
-corrected+hidden         -     -      -    yes    -     -      -    -     -       -        -     8    8
-corrected+after_leaving  -     -      -    -      -     -      -    -     -       -        -     8    .
-corrected+suspect        -     yes    yes  yes    -     -      -    -     -       -        -     8    8
-corrected+restricted     -     yes    yes  yes    -     -      -    -     -       -        -     8    8
-corrected+expired        -     yes    yes  yes    -     -      -    -     -       -        -     8    8
-corrected+unsent         -     local  -    -      -     -      -    -     -       -        .     .    .
+corrected+hidden         -    -    -    yes    -      -     -      -    -     -       -        -     8    8
+corrected+after_leaving  -    -    -    -      -      -     -      -    -     -       -        -     8    .
+corrected+suspect        -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+corrected+restricted     -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+corrected+expired        -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+corrected+unsent         -    here -    -      -      -     -      -    -     -       -        .     .    .
 
-hidden+after_leaving     -     -      -    -      -     -      -    -     -       -        yes   0    .
-hidden+suspect           -     -      -    yes    -     -      -    -     -       yes      -     8    3
-hidden+objected          -     -      -    yes    -     -      -    -     -       yes      yes   0    3
-hidden+restricted        -     -      -    yes    -     -      -    -     -       yes      yes   0    3
-hidden+expired           -     -      -    yes    -     -      -    -     -       yes      yes   8    3
+hidden+after_leaving     -    -    -    -      -      -     -      -    -     -       -        yes   0    .
+hidden+suspect           -    -    -    yes    -      -     -      -    -     -       yes      -     8    8
+hidden+objected          -    -    -    yes    -      -     -      -    -     -       yes      yes   0    3
+hidden+restricted        -    -    -    yes    -      -     -      -    -     -       yes      yes   0    3
+hidden+expired           -    -    -    yes    -      -     -      -    -     -       yes      yes   8    3
 
-after_leaving+suspect    -     -      -    -      -     -      -    -     -       -        -     8    .
-after_leaving+objected   -     -      -    -      -     -      -    -     -       -        yes   0    .
-after_leaving+restricted -     -      -    -      -     -      -    -     -       -        yes   0    .
-after_leaving+expired    -     -      -    -      -     -      -    -     -       -        yes   8    .
+after_leaving+suspect    -    -    -    -      -      -     -      -    -     -       -        -     8    .
+after_leaving+objected   -    -    -    -      -      -     -      -    -     -       -        yes   0    .
+after_leaving+restricted -    -    -    -      -      -     -      -    -     -       -        yes   0    .
+after_leaving+expired    -    -    -    -      -      -     -      -    -     -       -        yes   8    .
 
-suspect+objected         yes   yes    yes  yes    -     -      -    -     yes     yes      -     8    3
-suspect+restricted       yes   yes    yes  yes    -     -      -    -     yes     yes      -     8    3
-suspect+expired          yes   yes    yes  yes    -     -      -    -     yes     yes      -     8    3
+suspect+objected         yes  yes  yes  yes    -      -     -      -    -     yes     yes      -     8    8
+suspect+restricted       yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     8    8
+suspect+expired          yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     8    8
 
-objected+restricted      yes   yes    yes  yes    yes   yes    -    yes   yes     yes      yes   0    3
-objected+expired         yes   yes    yes  yes    yes   yes    -    yes   yes     yes      yes   8    3
+objected+restricted      yes  yes  yes  yes    -      yes   yes    -    yes   yes     yes      yes   0    3
+objected+expired         yes  yes  yes  yes    -      yes   yes    -    yes   yes     yes      yes   8    3
 
-restricted+expired       yes   yes    yes  yes    yes   yes    -    yes   yes     yes      yes   8    3
-restricted+unsent        local local  -    -      local -      -    local local   local    .     .    .
+restricted+expired       yes  yes  yes  yes    yes    yes   yes    -    yes   yes     yes      yes   8    3
+restricted+unsent        here here -    -      -      here  -      -    -     here    here     .     .    .
 
-expired+unsent           local local  -    -      local -      -    local local   local    .     .    .
+expired+unsent           here here -    -      -      here  -      -    -     here    here     .     .    .
 """
 
 IMPOSSIBLE = {

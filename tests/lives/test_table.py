@@ -49,7 +49,7 @@ class Row:
 
     def expects(self, way: Way) -> str:
         cell = ROWS[self.state][way.use]
-        if cell == "local":
+        if cell == "here":
             return "yes" if way.is_local else "-"
         return cell
 
@@ -94,7 +94,13 @@ class Builder:
         sent = [row for row in self.rows if not row.has("refused", "unsent")]
         for row in sent:
             self._sign(row)
-            school.hand_out(self._author(row), row.records[0])
+        school.exchange_files(school.clerk, self._laptop)
+        for row in sent:
+            computer = self._author(row)
+            if row.has("suspect") and computer is school.clerk:  # the thief changes an honest list
+                computer = self._laptop
+                row.records = [school.correct(computer, record) for record in row.records]
+            school.hand_out(computer, row.records[0])
         school.exchange_files(self._laptop, school.clerk)
         for row in sent:
             self._end(row)
@@ -127,7 +133,7 @@ class Builder:
     def _author(self, row: Row) -> Clerk:
         if row.has("after_leaving"):
             return self._stolen_club if row.has("suspect") else self._club
-        return self._laptop if row.has("suspect") else self._school.clerk
+        return self._school.clerk
 
     def _sign(self, row: Row) -> None:
         expires = AWARDED_ON + timedelta(days=30) if row.has("expired") else None
@@ -145,7 +151,7 @@ class Builder:
         if row.has("withdrawn"):
             self._school.withdraw(computer, row.records[0], *options)
         if row.has("corrected"):
-            self._school.correct(computer, row.records[0], "4", *options)
+            self._school.correct(computer, row.records[0], *options)
 
 
 def try_staffs_ways(school: School, rows: Sequence[Row]) -> None:
@@ -168,7 +174,7 @@ def tried_rows(school: School, states: Sequence[str]) -> list[Row]:
         row.try_all(others)
     school.restore_computer(has_records=False)
     school.catch_up()
-    copying = [way._replace(use="copy") for way in ways_of_staff(school) if way.use == "recall"]
+    copying = [way._replace(use="copy") for way in ways_of_staff(school) if way.use == "tell"]
     for row in builder.rows:
         row.try_all(copying)
     school.check_no_internal_error()

@@ -8,7 +8,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
-from tests.lives.observers.way import Outcome, Way, allowed, is_in_csv, listed
+from tests.lives.observers.way import NO, Outcome, Way, allowed, is_in_csv, listed
 from tests.lives.school import DIPLOMA, School, Signed
 from tests.support.clerks import Computer
 
@@ -16,10 +16,11 @@ INTERNAL_ERROR = 7
 
 
 def answer_of(computer: Computer, *words: str | Path) -> dict[str, Any]:
-    """Return a command's JSON answer, or nothing if it has refused."""
+    """Return a command's JSON answer, or nothing if it has refused. What waits unsent is no refusal."""
     done = computer.type(*words, "--json", code=None)
     assert done.exit_code != INTERNAL_ERROR, done.output
-    return {} if done.exit_code else dict(json.loads(done.stdout))
+    answer: dict[str, Any] = json.loads(done.stdout)
+    return answer if done.exit_code == 0 or answer.get("waiting") else {}
 
 
 class Commands:
@@ -40,23 +41,28 @@ class Commands:
                 knows_clubs=True,
             ),
             Way("read", "portfolio --all", lambda record: self._in_list(record, "--all"), is_local=True),
-            Way("recall", "show RECORD", self._show, is_local=True),
+            Way("tell", "show RECORD", self._show, is_local=True),
             Way("export", "portfolio --all -o", lambda record: allowed(is_in_csv(record, self._export()))),
             Way("show", "prove -o FILE.json", self._prove),
             Way("show", "prove -o FILE.csv", self._certificate, kinds=[DIPLOMA]),
-            Way("renew", "correct ENTRY", self._renew, is_local=True, kinds=[DIPLOMA]),
+            Way("renew", "correct ENTRY", self._renew, kinds=[DIPLOMA]),
             Way("correct", "correct RECORD", self._correct, is_local=True),
             Way("withdraw", "withdraw RECORD", lambda one: self._withdraw(one, one.id), is_local=True),
-            Way("withdraw", "withdraw ENTRY", lambda one: self._withdraw(one, one.entry), is_local=True),
+            Way(
+                "withdraw",
+                "withdraw ENTRY",
+                lambda one: self._withdraw(one, one.entry or one.id),
+                is_local=True,
+            ),
         ]
 
     def _in_list(self, record: Signed, whose: str) -> Outcome:
         rows = self._list(whose).get("records", ())
-        return listed(next((row.get("flags", ()) for row in rows if row["id"] == record.id), None))
+        return listed(next((row["flags"] for row in rows if row["id"] == record.id), None))
 
     def _show(self, record: Signed) -> Outcome:
         rows = self._ask("show", record.id).get("records", ())
-        return listed(next((row.get("flags", ()) for row in rows), None))
+        return listed(next((row["flags"] for row in rows), None))
 
     def _exported(self) -> bytes:
         path = self._school.new_path(".csv")
@@ -71,12 +77,12 @@ class Commands:
     def _certificate(self, record: Signed) -> Outcome:
         path = self._school.new_path(".csv")
         if not self._ask("prove", record.id, "-o", path):
-            return allowed(False)
+            return NO
         [row] = csv.DictReader(path.read_text("utf-8-sig").splitlines())
         return allowed(row["link"] and record.id.startswith(row["record"]))
 
     def _renew(self, record: Signed) -> Outcome:
-        return self._change(record, "correct", record.entry)
+        return self._change(record, "correct", record.entry or record.id)
 
     def _correct(self, record: Signed) -> Outcome:
         return self._change(record, "correct", record.id, f"{record.result_field}={record.next_result}")

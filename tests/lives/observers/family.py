@@ -10,7 +10,7 @@ from typing import Any
 from ledger.days import day_number
 from ledger.records.slip import link_key
 from pledger.protocol.messages import ProblemAnswer, is_refusal
-from tests.lives.observers.way import Outcome, Way, allowed, listed
+from tests.lives.observers.way import NO, YES, Outcome, Way, allowed, listed
 from tests.lives.school import School, Signed
 from tests.support.links import OF_FAMILY, terms
 
@@ -24,11 +24,8 @@ class Family:
 
     def ways(self) -> list[Way]:
         return [
-            Way(
-                "family",
-                "see",
-                lambda record: listed(self._value(record).get("flags", ()) if self._value(record) else None),
-            ),
+            Way("family", "see", lambda record: listed(self._value(record).get("flags"))),
+            Way("object", "may", lambda record: allowed("object" in self._value(record).get("may", ()))),
             Way("show", "may", lambda record: allowed("show" in self._value(record).get("may", ()))),
             Way("show", "award", self._award),
             Way("show", "link", self._link),
@@ -45,14 +42,15 @@ class Family:
         secret = os.urandom(16)
         chosen = {"records": bytes.fromhex(record.id), "until": day_number(date.today())}
         if not self._is_done(record.pupil, "link", **terms(secret) | OF_FAMILY | chosen):
-            return allowed(False)
+            return NO
         shown = self._school.slips[record.pupil].ask("shown", signer=link_key(secret))
         assert [row["fields"][record.result_field] for row in shown["records"]] == [record.result]
-        return allowed(True)
+        return YES
 
     def _is_done(self, pupil: str, action: str, **arguments: Any) -> bool:
         try:
             return "refused" not in self._school.ask(pupil, action, **arguments)
         except ProblemAnswer as answer:
-            assert is_refusal(answer.problem.status), answer
+            if not is_refusal(answer.problem.status):
+                raise
             return False

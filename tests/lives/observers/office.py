@@ -45,7 +45,7 @@ class Office:
             ),
             Way("show", "Certificates", self._lasting_certificate, kinds=[DIPLOMA]),
             Way("show", "Certificate", self._certificate, kinds=[DIPLOMA, LICENCE, COURSE_KIND]),
-            Way("renew", SIGN_AGAIN, self._renew, is_local=True, kinds=[DIPLOMA]),
+            Way("renew", SIGN_AGAIN, self._renew, kinds=[DIPLOMA]),
             Way("correct", "What is wrong?", self._correct, is_local=True),
             Way("withdraw", "This record should not exist", self._withdraw, is_local=True),
         ]
@@ -78,7 +78,7 @@ class Office:
     def _on_own_page(self, record: Signed) -> Outcome:
         office = self._open(self._record_path(record))
         flags = (flag.name.lower() for flag, wording in WORDING.items() if wording.sentence in office.text)
-        return listed(flags if office.status == 200 else None)
+        return listed(flags if record.title in office.text else None)
 
     def _on_card(self, record: Signed) -> Outcome:
         return _is_on_sheets(record, self._html(f"{self._pupil_path(record.pupil)}/years/all"))
@@ -117,7 +117,17 @@ class Office:
 
     def _withdraw(self, record: Signed) -> Outcome:
         self._open(self._record_path(record))
-        return allowed(self._press("Check it", wrong="record") and self._press(SIGN))
+        is_chosen = self._press("Check it", wrong="record") or self._press("Withdraw this record")
+        return allowed(is_chosen and self._press(SIGN))
+
+    def decide(self, item: str, *, is_kept: bool) -> None:
+        """Keep or undo the row of a record's id on the page of suspect records."""
+        office = self._open("suspect")
+        ticked = in_address(bytes.fromhex(item))
+        assert ticked in office.html, office.text
+        assert self._press("Keep" if is_kept else "Undo", item=ticked), office.text
+        if SIGN in office.buttons:
+            assert self._press(SIGN), office.text
 
 
 def _address(record: Signed) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import cache
 
 from pledger import LedgerError
-from tests.lives.observers.way import Outcome, Way, allowed, listed
+from tests.lives.observers.way import NO, Outcome, Way, allowed, listed
 from tests.lives.school import DIPLOMA, School, Signed
 
 
@@ -17,7 +17,7 @@ def _refusable(attempt: Callable[[Signed], Outcome]) -> Callable[[Signed], Outco
         try:
             return attempt(record)
         except LedgerError:
-            return allowed(False)
+            return NO
 
     return guarded
 
@@ -43,7 +43,7 @@ class Program:
     def _in_portfolio(self, record: Signed) -> Outcome:
         return listed(
             next(
-                (getattr(row, "flags", ()) for row in self._portfolio(record.pupil) if row.id == record.id),
+                (row.flags for row in self._portfolio(record.pupil) if row.id == record.id),
                 None,
             )
         )

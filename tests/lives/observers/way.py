@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 from collections.abc import Callable, Collection, Iterable
 from typing import NamedTuple
 
@@ -17,6 +18,10 @@ class Outcome(NamedTuple):
     """The state that it has told; None if it tells none."""
 
 
+YES = Outcome("yes")
+NO = Outcome("-")
+
+
 class Way(NamedTuple):
     """A way to try a use. ``use`` is a column of `tests.lives.table`."""
 
@@ -30,20 +35,25 @@ class Way(NamedTuple):
     kinds: Collection[str] = ()
     """The kinds of records for which it exists; nothing stands for all."""
 
+    @property
+    def is_costly(self) -> bool:
+        """Whether it does work for each record, where the others read a list once."""
+        return self.use in ("show", "tell", "file", "link") or self.name == "the record's page"
+
     def fits(self, kind: str) -> bool:
         return not self.kinds or kind in self.kinds
 
 
 def allowed(is_allowed: object) -> Outcome:
-    return Outcome("yes" if is_allowed else "-")
+    return YES if is_allowed else NO
 
 
 def listed(flags: Iterable[str] | None) -> Outcome:
     """Return the outcome of a list that has a record with these flags; None stands for a missing record."""
-    return allowed(False) if flags is None else Outcome("yes", tuple(flags))
+    return NO if flags is None else Outcome("yes", tuple(flags))
 
 
 def is_in_csv(record: Signed, file: bytes) -> bool:
-    """Return whether an export has a row with the record's title and result."""
-    rows = file.decode("utf-8-sig").splitlines()
-    return any(f'"{record.title}"' in row and f'"{record.result}"' in row for row in rows)
+    """Return whether an export has a row with the record's pupil, title and result."""
+    rows = csv.reader(file.decode("utf-8-sig").splitlines())
+    return any({record.pupil, record.title, record.result} <= set(row) for row in rows)
