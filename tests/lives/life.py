@@ -44,7 +44,13 @@ class Life:
         self.story = list[str]()
         self._school = school
         self._random = random.Random(seed)
+        self._sampling = random.Random(seed)
+        """Draws for the comparisons, so that a new observer does not change the story."""
         self._model = Model()
+        self._stolen_on: date | None = None
+        self._compared_on = date.today()
+        self._lost_awards = set[str]()
+        """The records whose awards a restored node has forgotten, and so lists as revoked."""
         self._checked = dict[str, tuple[str, ...]]()
         """The state of each record at the last comparison."""
 
@@ -165,6 +171,9 @@ class Life:
         else:
             school.empty_shared_folder()
         school.report_stolen(laptop)
+        self._stolen_on = date.today()
+        if not is_exchanged:
+            school.catch_up()  # fetches what the thief has signed
 
     def _forge(self, laptop: Clerk, version: Version) -> None:
         if self._random.random() < 0.6:
@@ -206,10 +215,14 @@ class Life:
 
     def restore_node(self) -> None:
         """The node loses the clerk's newest work. Then the families confirm what the loss has paused."""
+        if self._stolen_on == date.today():
+            raise NothingToDo  # the node would wait for the stolen key to resend, or for two other clerks
         self._tell("the node is backed up")
+        saved = set(self._school.handed_out)
         with self._school.node_losing():
             self._take_first_possible([*self._random.sample(["withdraw", "correct"], 2), "record"])
             self._tell("the node is restored")
+        self._lost_awards |= self._school.handed_out.keys() - saved
         for pupil in self._model.pupils:
             self._school.resume_links(pupil.name)
         for pupil, kind, erasure in self._model.waiting_erasures():
@@ -300,13 +313,14 @@ class Life:
         school.wait_until_published()
         versions = self._model.versions
         changed = [one for one in versions if self._checked.get(one.record.id) != one.state]
-        sample = [*changed, self._choose(versions)]
+        sample = [*changed, self._sampling.choice(versions)]
         ways = [way for way in (*ways_of_staff(school), *ways_of_others(school)) if way.use not in CHANGES]
-        self._random.shuffle(ways)
+        self._sampling.shuffle(ways)
         self._check_all([way for way in ways if way.use in _WAYS_OUT], sample)
         school.catch_up()
         self._check_all([way for way in ways if way.use not in _WAYS_OUT], sample)
         school.check_no_internal_error()
+        self._compared_on = date.today()
         self._checked = {version.record.id: version.state for version in versions}
 
     def _check_all(self, ways: Sequence[Way], sample: Sequence[Version]) -> None:
@@ -319,6 +333,8 @@ class Life:
         handed_out = self._school.handed_out.get(version.record.id)
         if way.use in ("stand", "file", "link") and not handed_out:
             return False
+        if way.use == "stand":  # the node revokes an award within a day
+            return self._compared_on < date.today() and version.record.id not in self._lost_awards
         if way.use == "link" and not handed_out.link:
             return False
         if version.record.is_of_club and not way.knows_clubs:

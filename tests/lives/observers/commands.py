@@ -61,8 +61,11 @@ class Commands:
         return listed(next((row["flags"] for row in rows if row["id"] == record.id), None))
 
     def _show(self, record: Signed) -> Outcome:
-        rows = self._ask("show", record.id).get("records", ())
-        return listed(next((row["flags"] for row in rows), None))
+        """A record that is only named as hidden or erased counts as not shown."""
+        for row in self._ask("show", record.id).get("records", ()):
+            if row["fields"] or {"hidden", "erased"}.isdisjoint(row["flags"]):
+                return listed(row["flags"])
+        return NO
 
     def _exported(self) -> bytes:
         path = self._school.new_path(".csv")
