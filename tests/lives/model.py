@@ -9,6 +9,11 @@ from tests.lives.school import Signed
 from tests.lives.table import FLAGS, ROWS
 
 DAYS_TO_ERASE = 7
+_DECIDING = {
+    "file": ("withdrawn", "corrected", "suspect", "expired", "erased"),
+    "link": ("erased", "withdrawn", "corrected", "suspect", "hidden", "objected", "restricted", "expired"),
+}
+"""The first of these flags that holds decides a verdict."""
 
 
 @dataclass
@@ -65,8 +70,9 @@ class Version:
         return all(ROWS[flag][use] == "yes" for flag in self.state)
 
     def exit_code(self, use: str) -> str:
-        """Return the gravest exit code among the flags."""
-        return max(ROWS[flag][use] for flag in ("live", *self.state))
+        """Return the exit code of the flag that decides the verdict on a file or a link."""
+        deciding = (flag for flag in _DECIDING[use] if flag in self.state)
+        return ROWS[next(deciding, "live")][use]
 
 
 @dataclass

@@ -21,7 +21,8 @@ link      The exit code for the link that was handed out with it.
 
 "yes" and "-" hold for every way of every interface. A record stays unsent only while the node is away, so
 "here" allows the ways that need no node. "." marks what cannot be tried, because nothing was handed out.
-Only a club's record is withheld after a leaving, and a club gives out no links.
+Only a club's record is withheld after a leaving, and a club gives out no links. No other agency
+confirms this ledger's records, so a suspect file fails (1) where it would else be disputed (8).
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ withdrawn                -    yes  yes  yes    -      -     -      -    -     - 
 corrected                -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
 hidden                   -    -    -    yes    -      -     -      -    -     -       yes      yes   0    3
 after_leaving            -    -    -    -      -      -     -      -    -     -       -        yes   0    .
-suspect                  yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     8    8
+suspect                  yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     1    8
 objected                 yes  yes  yes  yes    -      yes   yes    -    yes   yes     yes      yes   0    3
 restricted               yes  yes  yes  yes    yes    yes   yes    -    yes   yes     yes      yes   0    3
 expired                  yes  yes  yes  yes    yes    yes   yes    yes  yes   yes     yes      yes   8    8
@@ -57,7 +58,7 @@ erased+misfiled          -    -    -    -      -      -     -      -    -     - 
 erased+withdrawn         -    -    -    -      -      -     -      -    -     -       -        -     8    3
 erased+corrected         -    -    -    -      -      -     -      -    -     -       -        -     8    3
 erased+after_leaving     -    -    -    -      -      -     -      -    -     -       -        -     3    .
-erased+suspect           -    -    -    -      -      -     -      -    -     -       -        -     8    3
+erased+suspect           -    -    -    -      -      -     -      -    -     -       -        -     1    3
 erased+restricted        -    -    -    -      -      -     -      -    -     -       -        -     3    3
 erased+expired           -    -    -    -      -      -     -      -    -     -       -        -     8    3
 
@@ -83,19 +84,19 @@ corrected+expired        -    yes  yes  yes    -      -     -      -    -     - 
 corrected+unsent         -    here -    -      -      -     -      -    -     -       -        .     .    .
 
 hidden+after_leaving     -    -    -    -      -      -     -      -    -     -       -        yes   0    .
-hidden+suspect           -    -    -    yes    -      -     -      -    -     -       yes      -     8    8
+hidden+suspect           -    -    -    yes    -      -     -      -    -     -       yes      -     1    8
 hidden+objected          -    -    -    yes    -      -     -      -    -     -       yes      yes   0    3
 hidden+restricted        -    -    -    yes    -      -     -      -    -     -       yes      yes   0    3
 hidden+expired           -    -    -    yes    -      -     -      -    -     -       yes      yes   8    3
 
-after_leaving+suspect    -    -    -    -      -      -     -      -    -     -       -        -     8    .
+after_leaving+suspect    -    -    -    -      -      -     -      -    -     -       -        -     1    .
 after_leaving+objected   -    -    -    -      -      -     -      -    -     -       -        yes   0    .
 after_leaving+restricted -    -    -    -      -      -     -      -    -     -       -        yes   0    .
 after_leaving+expired    -    -    -    -      -      -     -      -    -     -       -        yes   8    .
 
-suspect+objected         yes  yes  yes  yes    -      -     -      -    -     yes     yes      -     8    8
-suspect+restricted       yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     8    8
-suspect+expired          yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     8    8
+suspect+objected         yes  yes  yes  yes    -      -     -      -    -     yes     yes      -     1    8
+suspect+restricted       yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     1    8
+suspect+expired          yes  yes  yes  yes    yes    -     -      -    -     yes     yes      -     1    8
 
 objected+restricted      yes  yes  yes  yes    -      yes   yes    -    yes   yes     yes      yes   0    3
 objected+expired         yes  yes  yes  yes    -      yes   yes    -    yes   yes     yes      yes   8    3
