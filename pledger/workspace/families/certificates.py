@@ -9,7 +9,7 @@ from ledger.records.record import Record
 from ledger.sentence import Sentence
 from pledger.errors import Usage
 from pledger.i18n import say
-from pledger.workspace.catch_up import catch_up
+from pledger.workspace.catch_up import require_news
 from pledger.workspace.colleagues.thefts import fetch_suspect
 from pledger.workspace.families.slips import CERTIFICATE_PAGE, address_for_families
 from pledger.workspace.model.pupil import Pupil, by_name
@@ -31,10 +31,11 @@ ADVICE: Mapping[str, Sentence] = {
     ),
     "withheld": Sentence(
         "The record may not be shown now: its holder has disputed or restricted it, or a colleague has "
-        "changed it. Verify the record to see which"
+        "changed it. Verify the record to see which. After a theft, look under “Suspect records”"
     ),
     "suspect": Sentence(
-        "The record was signed with a key that has been reported stolen. If it is right, sign it again"
+        "The record was signed with a key that has been reported stolen. Keep or undo it in the office, "
+        "under “Signed” and “Suspect records”"
     ),
     "unknown": Sentence("The node does not have the record. Send it, and try again"),
     "no_key": Sentence(
@@ -85,7 +86,7 @@ def issue_certificates(session: Session, records: Iterable[Record]) -> list[tupl
 
     Asking again gives the same links, also on a colleague's computer. Raises `Usage` if no record is lasting.
     """
-    catch_up(session, "colleagues")
+    require_news(session)
     session.require_cards()
     kinds = session.record_schema.lasting
     lasting = [record for record in records if record.kind in kinds]

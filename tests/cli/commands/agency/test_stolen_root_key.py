@@ -66,12 +66,14 @@ class Theft:
     def draft(self, *options: str, code: int | None = 0) -> str:
         at_rest(self.nodes)
         renewed = public("district", self.folder, url=self.owner.url, root="root 2")
+        (self.folder / "next.json").unlink(missing_ok=True)
         places = ("--dir", self.agencies["sport"].directory, "-o", self.folder / "next.json")
         return say("roster", "draft", "--next", renewed, *options, *places, code=code)
 
     def sign(self, voter: str, code: int | None = 0) -> str:
+        (self.folder / f"{voter}.sig").unlink(missing_ok=True)
         places = ("--dir", self.agencies[voter].directory, "-o", self.folder / f"{voter}.sig")
-        return say("agency", "sign", self.folder / "next.json", *places, "--cut-off", code=code)
+        return say("agency", "sign", "--yes", self.folder / "next.json", *places, "--cut-off", code=code)
 
     def vote(self, *options: str) -> None:
         self.draft(*options)
@@ -166,7 +168,7 @@ def test_staff_keep_their_rights_when_the_thief_has_removed_their_registrar(thef
     say(*theft.repair, "--yes", "--drop-other-registrars")
     theft.check_healed()
     accept(owner, owner.enrol("x", by="teacher"))
-    say("staff", "revoke", key("district teacher").public_key.hex(), "--dir", owner.directory)
+    say("staff", "revoke", "--yes", key("district teacher").public_key.hex(), "--dir", owner.directory)
 
 
 def test_forty_friends_are_revoked_by_an_offline_key_before_the_node_answers_again(theft: Theft) -> None:
