@@ -6,7 +6,7 @@ Every choice depends on the seed and the model alone, so a seed replays a failur
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import replace
 from datetime import date, timedelta
 from pathlib import Path
@@ -88,16 +88,15 @@ class Life:
         self._sign(self._school.new_club(), "a club", pupil, kind)
 
     def correct(self) -> None:
-        if version := self._try_change("correct"):
-            self._replaced(version, version.record.next_result)
+        version = self._change("correct")
+        self._replaced(version, version.record.next_result)
 
     def renew(self) -> None:
-        if version := self._try_change("renew"):
-            self._replaced(version, version.record.result)
+        version = self._change("renew")
+        self._replaced(version, version.record.result)
 
     def withdraw(self) -> None:
-        if version := self._try_change("withdraw"):
-            version.flags.add("withdrawn")
+        self._change("withdraw").flags.add("withdrawn")
 
     def leave(self) -> None:
         pupil = self._choose(self._pupils_here())
@@ -217,21 +216,22 @@ class Life:
         """The node loses the clerk's newest work. Then the families confirm what the loss has paused."""
         if self._stolen_on == date.today():
             raise NothingToDo  # the node would wait for the stolen key to resend, or for two other clerks
+        self._check_no_erasure_is_near()
         self._tell("the node is backed up")
         saved = set(self._school.handed_out)
         with self._school.node_losing():
             self._take_first_possible([*self._random.sample(["withdraw", "correct"], 2), "record"])
             self._tell("the node is restored")
         self._lost_awards |= self._school.handed_out.keys() - saved
+        self.night()  # links are paused for all that is signed on the day of a loss
+        self._school.catch_up()
         for pupil in self._model.pupils:
             self._school.resume_links(pupil.name)
         for pupil, kind, erasure in self._model.waiting_erasures():
             erasure.wish = self._school.ask_to_erase(pupil.name, kind)
 
     def night(self) -> None:
-        days = [(date.today() - erasure.asked_on).days for *_, erasure in self._model.waiting_erasures()]
-        if max(days, default=0) + 1 >= DAYS_TO_ERASE:
-            raise NothingToDo
+        self._check_no_erasure_is_near()
         self._tell("a night passes")
         self._school.pass_night()
 
@@ -250,6 +250,12 @@ class Life:
         if not (choices := list(items)):
             raise NothingToDo
         return self._random.choice(choices)
+
+    def _check_no_erasure_is_near(self) -> None:
+        """The model does not know the very day of an erasure, so only a fortnight passes over it."""
+        days = [(date.today() - erasure.asked_on).days for *_, erasure in self._model.waiting_erasures()]
+        if max(days, default=0) + 1 >= DAYS_TO_ERASE:
+            raise NothingToDo
 
     def _pupils_here(self) -> list[Pupil]:
         return [pupil for pupil in self._model.pupils if not pupil.has_left]
@@ -292,20 +298,21 @@ class Life:
         if set(version.state) <= {"suspect", "expired"}:
             self._school.hand_out(computer, version.record)
 
-    def _try_change(self, use: str) -> Version | None:
-        """Try a change in any way, mostly on a record that allows it; return the version if it has ended."""
+    def _change(self, use: str) -> Version:
+        """Try a change on a record that forbids it. Then make it on one that allows it, and return that."""
         ways = [way for way in ways_of_staff(self._school) if way.use == use]
         tries = [(version, way) for version in self._of_school() for way in ways if _can_try(version, way)]
-        allowed = [(version, way) for version, way in tries if version.allows(use)]
-        version, way = self._choose(allowed if allowed and self._random.random() < 0.7 else tries)
-        self._tell(f"the clerk tries to {use} {_name_of(version)} by {way.name}")
-        self._check(version, way)
-        return version if version.allows(use) else None
+        allowed = self._choose(pair for pair in tries if pair[0].allows(use))
+        forbidden = [pair for pair in tries if not pair[0].allows(use)]
+        for version, way in (*self._random.sample(forbidden, min(1, len(forbidden))), allowed):
+            self._tell(f"the clerk tries to {use} {_name_of(version)} by {way.name}")
+            self._check(version, way)
+        return allowed[0]
 
     # The comparison
 
     def _compare(self) -> None:
-        """Try the ways out before the computer catches up, because they must ask the node by themselves.
+        """Try what must not get out before the computer catches up: those ways have to ask the node.
 
         The costly ways are tried on the records whose state has changed, and on one more.
         """
@@ -316,18 +323,22 @@ class Life:
         sample = [*changed, self._sampling.choice(versions)]
         ways = [way for way in (*ways_of_staff(school), *ways_of_others(school)) if way.use not in CHANGES]
         self._sampling.shuffle(ways)
-        self._check_all([way for way in ways if way.use in _WAYS_OUT], sample)
+        tries = [
+            (version, way)
+            for way in ways
+            for version in (sample if way.is_costly else versions)
+            if self._can_observe(version, way)
+        ]
+        leaks = [(one, way) for one, way in tries if way.use in _WAYS_OUT and not one.allows(way.use)]
+        for version, way in leaks:
+            self._check(version, way)
         school.catch_up()
-        self._check_all([way for way in ways if way.use not in _WAYS_OUT], sample)
+        for version, way in tries:
+            if (version, way) not in leaks:
+                self._check(version, way)
         school.check_no_internal_error()
         self._compared_on = date.today()
         self._checked = {version.record.id: version.state for version in versions}
-
-    def _check_all(self, ways: Sequence[Way], sample: Sequence[Version]) -> None:
-        for way in ways:
-            for version in sample if way.is_costly else self._model.versions:
-                if self._can_observe(version, way):
-                    self._check(version, way)
 
     def _can_observe(self, version: Version, way: Way) -> bool:
         handed_out = self._school.handed_out.get(version.record.id)

@@ -18,6 +18,7 @@ from ledger.schema.kinds_file import compile_kinds
 from pledger import Fact, Newcomer, Workspace
 from pledger.base import failures
 from pledger.base.system import BACKUP_VARIABLE
+from tests.simulator.remembered import worked_out_once
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, give_names, grant
 from tests.support.diplomas import COURSE
@@ -330,6 +331,7 @@ def open_school(sort: str, folder: Path) -> Iterator[School]:
     with ExitStack() as stack:
         patch = stack.enter_context(pytest.MonkeyPatch.context())
         stack.enter_context(empty_backup_folder())
+        stack.enter_context(worked_out_once())
         nodes = Nodes()
         stack.callback(nodes.end)
         school = School(sort, folder, nodes, patch)

@@ -54,7 +54,7 @@ unsent                   here here -    -      -      here  -      -    -     he
 refused+restricted       -    yes  -    -      -      -     -      -    -     -       -        .     .    .
 refused+expired          -    yes  -    -      -      -     -      -    -     -       -        .     .    .
 
-erased+misfiled          -    -    -    -      -      -     -      -    -     -       -        -     8    3
+erased+misfiled          -    yes  -    -      -      -     -      -    -     -       -        -     8    3
 erased+withdrawn         -    -    -    -      -      -     -      -    -     -       -        -     8    3
 erased+corrected         -    -    -    -      -      -     -      -    -     -       -        -     8    3
 erased+after_leaving     -    -    -    -      -      -     -      -    -     -       -        -     3    .

@@ -59,11 +59,17 @@ class Row:
                 is_spare = way.use in CHANGES and self.expects(way) == "yes"
                 self._judge(way, way.attempt(self.records.pop() if is_spare else self.records[0]))
 
+    def _is_told_by(self, flags: tuple[str, ...]) -> bool:
+        """A computer deletes a misfiled record at once, and with it what the other flags follow from."""
+        if self.has("misfiled"):
+            return "misfiled" in flags and set(flags) <= set(flags_of(self.state))
+        return flags == flags_of(self.state)
+
     def _judge(self, way: Way, outcome: Outcome) -> None:
         self.tried.add(way.use)
         if outcome.cell != self.expects(way):
             self.wrong.append(f"{way.use} by {way.name}: {outcome.cell}")
-        elif outcome.flags not in (None, flags_of(self.state)):
+        elif outcome.flags is not None and not self._is_told_by(outcome.flags):
             self.wrong.append(f"{way.name} tells {outcome.flags}")
 
 
