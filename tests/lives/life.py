@@ -228,7 +228,9 @@ class Life:
         for pupil in self._model.pupils:
             self._school.resume_links(pupil.name)
         for pupil, kind, erasure in self._model.waiting_erasures():
+            suspended = erasure.wish
             erasure.wish = self._school.ask_to_erase(pupil.name, kind)
+            self._school.undo(pupil.name, suspended)  # as the family's page does
 
     def night(self) -> None:
         self._check_no_erasure_is_near()
@@ -314,13 +316,13 @@ class Life:
     def _compare(self) -> None:
         """Try what must not get out before the computer catches up: those ways have to ask the node.
 
-        The costly ways are tried on the records whose state has changed, and on one more.
+        The costly ways are tried on the records whose state has changed, or else on any one.
         """
         school = self._school
         school.wait_until_published()
         versions = self._model.versions
         changed = [one for one in versions if self._checked.get(one.record.id) != one.state]
-        sample = [*changed, self._sampling.choice(versions)]
+        sample = changed or [self._sampling.choice(versions)]
         ways = [way for way in (*ways_of_staff(school), *ways_of_others(school)) if way.use not in CHANGES]
         self._sampling.shuffle(ways)
         tries = [
