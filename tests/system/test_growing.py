@@ -109,7 +109,8 @@ def operators(tmp_path: Path) -> Iterator[list[Operator]]:
 
 def test_a_ledger_grows_from_one_agency_to_four(operators: list[Operator], tmp_path: Path) -> None:
     district, sport, centre, youth = operators
-    first = district.ask("init", *district.own_options, "--record-schema", "russia")["invitation"]
+    founding = ("--record-schema", "russia", "--school-title", "School 1")
+    first = district.ask("init", *district.own_options, *founding)["invitation"]
     nodes = [district.run_node()]
     at_rest(nodes)
     (tmp_path / "notice.txt").write_text("what is recorded, and why")
