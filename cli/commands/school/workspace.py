@@ -34,6 +34,7 @@ from pledger.i18n import say
 from pledger.workspace.backup.renewal import choose_backup_folder
 from pledger.workspace.backup.restore import Restorer
 from pledger.workspace.backup.save import make_backup
+from pledger.workspace.colleagues.second_place import may_enrol
 from pledger.workspace.store.backup_folder import backup_folder
 from pledger.workspace.store.folder import (
     open_workspace,
@@ -67,8 +68,13 @@ def backup_command(session: Session, folder: Path) -> None:
 
     The agency's node must be reachable. Such backups expire: 15 to 30 days after the node erases a record,
     older backups can restore only the pupils' names.
+
+    If the first enrolment still waits for a backup folder, this folder becomes it.
     """
     path = make_backup(session, folder)
+    if not may_enrol(session.workspace.settings, session.store, session.register, session.now().date()):
+        choose_backup_folder(session, folder)
+        output.remark(say("From now on, a backup of the names is kept up to date in {folder}.", folder))
     output.show({"backup": str(path)}, say("The backup is saved: {path}", path))
 
 

@@ -101,6 +101,18 @@ def test_the_only_clerk_s_disk_dies_and_names_scans_and_records_come_back(
     assert computer.ask("workspace", "restore", stick)["pupils"] == 2
 
 
+def test_a_backup_before_the_first_enrolment_chooses_the_folder(beginner: Clerk, stick: Path) -> None:
+    assert "kept up to date" in beginner.type("workspace", "backup", stick).stderr
+    beginner.type(*ENROL)
+    (other := stick.with_name("other")).mkdir()
+    beginner.type("workspace", "backup", other)
+    assert backup_folder(beginner.store) == stick
+
+    shutil.rmtree(beginner.home)
+    beginner.type("workspace", "restore", stick)
+    assert "Nadia Fernleigh" in beginner.type("pupils").stdout
+
+
 def test_a_script_learns_of_the_folder_with_all_that_it_lacks(beginner: Clerk, stick: Path) -> None:
     roster = beginner.file("roster.csv", ROSTER)
     notes = beginner.ask("import", roster, *NOTICE_2026, code=2)["notes"]
