@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from ledger.records.requests import MS_PER_DAY
 from node.store.database import Database
 
-OUTAGES_MAX = 8
-"""Number of the latest outages that count. So even a node that runs for minutes a day erases in the end."""
+OUTAGES_MAX = 3
+"""Number of the latest outages that count. Three days of eight hours make up the last day, and a node that
+runs for minutes a day holds an erasure back no longer than that."""
 
 
 @dataclass(frozen=True, slots=True)

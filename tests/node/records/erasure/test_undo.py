@@ -68,7 +68,7 @@ def test_after_a_pause_the_family_has_a_whole_day_to_repeat_its_undo(
         (lambda hour: not -30 <= hour < 100, 124),
         (lambda hour: hour % 24 != 3, 2),
         (lambda hour: 8 <= hour % 24 <= 16, 40),
-        (lambda hour: hour % 24 == 9, 201),
+        (lambda hour: hour % 24 == 9, 81),
         (lambda hour: hour in (-72, 1) or hour >= 200, 224),
     ],
     ids=[
