@@ -70,6 +70,6 @@ class NewUser:
         return nodes.serve(self.agency)
 
     def files(self) -> dict[Path, bytes]:
-        """Return the content of the person's files, without the databases of a running node."""
-        paths = (path for path in self.home.rglob("*") if path.is_file() and path.parent.name != "data")
-        return {path: path.read_bytes() for path in paths}
+        """Return the content of the person's files, without the data that a running node writes."""
+        paths = (path for path in self.home.rglob("*") if "data" not in path.relative_to(self.home).parts)
+        return {path: path.read_bytes() for path in paths if path.is_file()}
