@@ -39,7 +39,10 @@ def scratch_folder(data: Path | None, needed_bytes: int = 0) -> Iterator[Path]:
         system.held(lock),
     ):
         make_folder(folder := Path(name, "node").resolve(), mode=0o700)
-        yield folder
+        try:
+            yield folder
+        finally:  # while the lock is held, or a doctor would take the folder for an abandoned one
+            shutil.rmtree(folder, ignore_errors=True)
 
 
 def abandoned_folders(data: Path | None) -> list[Path]:
