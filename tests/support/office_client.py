@@ -334,13 +334,19 @@ class OfficeClient:
         return self.text
 
     async def _exchange(self, method: str, url: str, *form: Any) -> None:
-        """Request a page, and reload the page until its work has ended."""
+        """Request a page, and reload the page until its work has ended.
+
+        After a download the first page is open, whether or not the work took long enough to show another.
+        """
+        first = self.html, self.url, self.method
         is_page = await self._ask(method, url, *form)
         end_s = time.monotonic() + WORK_S
         while is_page and self.is_patient and "data-running" in self.html:
             assert time.monotonic() < end_s, self.text
             await asyncio.sleep(0.01)  # else it would take the processor from what it waits for
             is_page = await self._ask("GET", self.url, (), {})
+        if not is_page:
+            self.html, self.url, self.method = first
 
     async def _ask(
         self,
