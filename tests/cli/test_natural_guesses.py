@@ -83,6 +83,9 @@ def test_a_damaged_dossier_fails_without_a_ledger_too(stranger: NewUser, tmp_pat
     assert "has gaps" in stranger.say("verify", zipped(files, tmp_path / "cut.zip"), code=3)
     (tmp_path / "text.zip").write_text("no archive")
     assert "zip.layout" in stranger.say("verify", tmp_path / "text.zip", code=1)
+    (tmp_path / "diploma.json").write_text("no proof")
+    said = stranger.say("verify", tmp_path / "diploma.json", code=1)
+    assert "no file that pledger can verify" in said and "original file" in said and "--ledger" not in said
 
 
 def test_an_agency_folder_is_verified_unchanged_and_never_vouches_for_itself(

@@ -18,6 +18,7 @@ from ledger.sentence import Sentence
 from ledger.verify.findings import findings_of
 from ledger.verify.report import Level, problem_report
 from ledger.verify.trust import trust_in
+from pledger.audit.verify_record import is_disguised
 from pledger.i18n import say, say_word, translated
 
 _NO_TRUST = Sentence("Get an invitation from an agency that you trust, and add --ledger INVITATION.")
@@ -29,7 +30,10 @@ def check_against_itself(place: str, level: Level | None, dask: str | None) -> N
     audit = verify_ledger(place, trust_in(claimed_id), Requirements(level=level), dask).audit
     broken = list(dict.fromkeys(problem.code for problem in findings_of(audit.report).causes))
     codes = ", ".join(broken)
-    if audit.report.is_invalid:
+    if broken == ["zip.layout"] and is_disguised(place):
+        verdict = "failed"
+        subject = say("{path} is no file that pledger can verify, or it is damaged", place)
+    elif audit.report.is_invalid:
         verdict = "failed"
         subject = say("{path} is damaged or forged ({codes})", path=place, codes=codes)
     elif codes:
@@ -48,7 +52,9 @@ def check_against_itself(place: str, level: Level | None, dask: str | None) -> N
             plural="It claims to be the ledger {ledger} of {agencies}, with {count} entries.",
         )
         lines.append(claim)
-    lines.append(translated(_NO_TRUST))
+    lines.append(
+        say("Ask the sender for the original file.") if verdict == "failed" else translated(_NO_TRUST)
+    )
     value = problem_report(claimed_id, "roster.missing", _NO_TRUST).value()
     value |= {"verdict": verdict, "headline": verdict, "ledger_id": None, "broken_rules": broken}
     output.show(value | {"said": {"meaning": lines}}, *lines)
