@@ -89,7 +89,7 @@ def _settle_all(session: Session, findings: Sequence[Finding], choice: Choice) -
             continue
         if entered and entered.number:
             text = say(
-                "The request for {name} stays on this page until a colleague confirms it. They must enter "
+                "The request for {name} waits until a colleague confirms it. They must enter "
                 "the number {number} under “Confirm a request” by {until}.",
                 name=name,
                 number=entered.number,

@@ -16,11 +16,12 @@ from ledger.records.state import WORDING, RecordState, Use
 from ledger.schema.record_types import is_withdrawal
 from ledger.sentence import Sentence
 from pledger.i18n import say, translated
-from pledger.protocol.refetch import SuspectAct
+from pledger.protocol.refetch import MEANWHILE, SuspectAct
 from pledger.workspace.after_theft.findings import Choice, Finding, SuspectName, SuspectRecord, choices_for
 from pledger.workspace.families.forms import describe_wish
 from pledger.workspace.model.pupil import Pupil, by_name
 from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.store.renamings import DETAILS
 
 BUTTONS: Mapping[Choice, Sentence] = {
     "keep": Sentence("Keep"),
@@ -33,6 +34,31 @@ _SECTIONS: Mapping[str, tuple[Sentence, Sentence]] = {
         Sentence("Changes of names"),
         Sentence(
             "The register has the name under “Before” again. It gets the other one only if you keep it."
+        ),
+    ),
+    "second_number": (
+        Sentence("Changes of second numbers"),
+        Sentence(
+            "The register has the number under “Before” again. If you have imported a list by the other "
+            "number since, check that its rows went to the right person."
+        ),
+    ),
+    "returned_as": (
+        Sentence("Joined and separated enrolments"),
+        Sentence("The register has what is under “Before” again."),
+    ),
+    "own": (
+        Sentence("Slips and certificates that may have a false name"),
+        Sentence(
+            "You or a colleague made these before the theft was reported, and they still work. Keep those "
+            "that have the right name and went to the right family. “Undo” cancels the others."
+        ),
+    ),
+    "waiting": (
+        Sentence("Forms that waited for a confirmation"),
+        Sentence(
+            "Nobody can confirm these any more. Look for the signed form: “Keep” enters it again, and “Undo” "
+            "drops it."
         ),
     ),
     "request": (
@@ -71,7 +97,7 @@ _SECTIONS: Mapping[str, tuple[Sentence, Sentence]] = {
 """The title and the advice of each group that is no signed list."""
 
 
-_ONE_BY_ONE = ("name", "request", "lifted")
+_ONE_BY_ONE = (*DETAILS, "own", "waiting", "request", "lifted")
 """The groups whose rows are not ticked at first: each needs its own paper, and no preview follows."""
 
 
@@ -147,7 +173,9 @@ def groups_of(view: WorkspaceView, findings: Sequence[Finding]) -> list[SuspectG
 
 def _section_of(finding: SuspectName | SuspectAct) -> str:
     if isinstance(finding, SuspectName):
-        return "name"
+        return finding.detail
+    if finding.sort in MEANWHILE:
+        return "own"
     return "consent" if finding.action == "allow" else finding.sort.removeprefix("ended_")
 
 
@@ -158,9 +186,10 @@ def _sorted(rows: Iterable[SuspectRow]) -> list[SuspectRow]:
 def _row_of(view: WorkspaceView, finding: Finding, pupil: Pupil | None) -> SuspectRow:
     name = in_address(finding.id)
     if isinstance(finding, SuspectName):
-        return SuspectRow(
-            id=name, pupil=pupil, before=Cell(finding.change.before), after=Cell(finding.change.after)
+        before, after = (
+            _detail_text(view, finding, text) for text in (finding.change.before, finding.change.after)
         )
+        return SuspectRow(id=name, pupil=pupil, before=Cell(before), after=Cell(after))
     if isinstance(finding, SuspectAct):
         before, after = _act_texts(view, finding)
         return SuspectRow(id=name, pupil=pupil, before=Cell(before), after=Cell(after))
@@ -177,15 +206,26 @@ def _row_of(view: WorkspaceView, finding: Finding, pupil: Pupil | None) -> Suspe
     )
 
 
+def _detail_text(view: WorkspaceView, finding: SuspectName, text: str) -> str:
+    if finding.detail != "returned_as" or not text:
+        return text
+    if text == finding.pseudonym.hex():
+        return say("Did not come back")
+    return say("Came back as {person}", _person(view, text))
+
+
+def _person(view: WorkspaceView, pseudonym: str) -> str:
+    pupil = view.register.with_pupil(bytes.fromhex(pseudonym))
+    return f"{pupil.name}, {pupil.local_id}" if pupil else say("somebody who is not in the register")
+
+
 def _cell_of(view: WorkspaceView, record: Record) -> Cell:
     """Return all values of a record. An alias names the other person, and a reply the disputed record."""
     fields = record.fields
     if is_withdrawal(fields):
         return Cell(translated(WORDING[RecordState.WITHDRAWN].word))
     if "other_pseudonym" in fields:
-        other = view.register.with_pupil(bytes.fromhex(fields["other_pseudonym"]))
-        person = f"{other.name}, {other.local_id}" if other else say("somebody who is not in the register")
-        return Cell(f"{titled_line(record, view.record_schema)}: {person}")
+        return Cell(f"{titled_line(record, view.record_schema)}: {_person(view, fields['other_pseudonym'])}")
     if record.kind == "reply":
         about = _lines_of(view, record.pseudonym, [bytes.fromhex(fields["target"])])
         return Cell(f"{titled_line(record, view.record_schema)}: {about}")
@@ -202,11 +242,11 @@ def _lines_of(view: WorkspaceView, pseudonym: bytes, hashes: Iterable[bytes]) ->
 def _act_texts(view: WorkspaceView, act: SuspectAct) -> tuple[str, str]:
     """Return what held before a suspect act, and what after it."""
     records = _lines_of(view, act.pseudonym, act.records)
-    if act.sort == "link":
+    if act.sort in ("link", "own_link"):
         return "", say("A certificate with these records: {records}", records)
-    if act.sort in ("slip", "ended_slip"):
+    if act.sort in ("slip", "own_slip", "ended_slip"):
         slip = say("Slip {number}", slip_number(act.slip))
-        return ("", slip) if act.sort == "slip" else (slip, say("cancelled on {day}", day(act.on)))
+        return (slip, say("cancelled on {day}", day(act.on))) if act.sort == "ended_slip" else ("", slip)
     if act.action == "allow":
         wish = say("Show records to another agency") + "."
     else:

@@ -1,24 +1,113 @@
-"""Finds what stolen keys have done in the name of a family: its requests, and its slips.
+"""Finds what stolen keys have done in the name of a family: its requests, slips and links.
 
-The node writes most of these records itself, so no school's computer has them.
+The node writes most of these itself, so no school's computer has them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
 
-from ledger.records.paper import scan_of
+from ledger.governance.authorization import Author, Authority
+from ledger.origin import Place
+from ledger.records.paper import pseudonym_of, scan_of
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
-from ledger.records.requests import KEY_KIND, PortfolioRecords, envelope_of, slip_of, wish_in
+from ledger.records.requests import KEY_KIND, PAPER, Envelope, PortfolioRecords, envelope_of, slip_of, wish_in
+from ledger.records.rights import is_kept_by
 from ledger.records.wishes import disputes
 from ledger.schema.record_types import is_withdrawal
-from pledger.protocol.refetch import SuspectAct
+from node.records.access.read import RecordAccess
+from node.records.family.links import Link, Links
+from pledger.protocol.refetch import ActSort, SuspectAct
 
 
-def suspect_acts(portfolio: Portfolio) -> list[tuple[Record, SuspectAct]]:
-    """Return each suspect act that still has an effect, with the request or slip that it is about."""
-    return [*_requests(portfolio), *_slips(portfolio)] if portfolio.stolen else []
+@dataclass(frozen=True, kw_only=True)
+class SuspectActs:
+    """The suspect acts about one pupil, for a clerk of the pupil's school."""
+
+    access: RecordAccess
+    links: Links
+    authority: Authority
+    clerk: Author
+    pseudonym: bytes
+    portfolio: Portfolio
+    day: int
+
+    @cached_property
+    def recorded(self) -> list[tuple[Record, SuspectAct]]:
+        """Each suspect act that still has an effect, with the request or slip that it is about."""
+        return [*_requests(self.portfolio), *_slips(self.portfolio)] if self.portfolio.stolen else []
+
+    def all(self) -> list[SuspectAct]:
+        """Return the `recorded` acts, and those that have no record."""
+        of_thief = self.links.made_by_thief(self.pseudonym, self.access.states(self.portfolio), self.day)
+        return [
+            *(act for _, act in self.recorded),
+            *map(_waiting_act, self._waiting()),
+            *(_link_act("link", key, link) for key, link in of_thief),
+            *(_link_act("own_link", key, link) for key, link in self.links_meanwhile().items()),
+            *self._slips_meanwhile(),
+        ]
+
+    def links_meanwhile(self) -> dict[bytes, Link]:
+        """Return the certificates that other keys made before a theft was reported, except lasting ones."""
+        return {
+            key: link
+            for key, link in self.links.of_school(self.pseudonym, self.day)
+            if not link.is_lasting and link.maker not in self._thefts
+            if any(since <= link.place <= reported for since, reported in self._thefts.values())
+        }
+
+    def _slips_meanwhile(self) -> Iterator[SuspectAct]:
+        """Yield the same for the slips in force. The log gets a slip that the node has written only later."""
+        held = portfolio_records(self.portfolio)
+        slips = list(filter(None, map(held.printed, sorted(held.slips())))) if self._thefts else []
+        entries = self.access.logged_entries({slip.hash for slip in slips})
+        for slip in slips:
+            entry = entries.get(slip.hash)
+            if entry is None or any(
+                since <= entry.place and (entry.place <= reported or slip.request is not None)
+                for since, reported in self._thefts.values()
+            ):
+                yield SuspectAct(id=slip.hash, pseudonym=self.pseudonym, sort="own_slip", slip=slip_of(slip))
+
+    def _waiting(self) -> Iterator[Envelope]:
+        """Yield the forms that a stolen key has entered, and that nobody had confirmed yet."""
+        for key in self._thefts:
+            for asked, _ in self.access.journal.unconfirmed_of(key, self.day):
+                if asked.name == PAPER and pseudonym_of(asked) == self.pseudonym:
+                    yield asked
+
+    @cached_property
+    def _thefts(self) -> dict[bytes, tuple[Place, Place]]:
+        """Each stolen key of the pupil's school to the places of its theft and of the report."""
+        authority = self.authority
+        units = {scope.unit for scope in self.access.admission().scopes_of(self.clerk)}
+        keys = self.access.keys_at(unit for unit in units if is_kept_by(self.pseudonym, unit))
+        return {
+            key: (authority.stolen[key], authority.reported[key]) for key in keys if key in authority.stolen
+        }
+
+
+def _link_act(sort: ActSort, key: bytes, link: Link) -> SuspectAct:
+    return SuspectAct(id=key, pseudonym=link.pseudonym, sort=sort, records=tuple(link.records))
+
+
+def _waiting_act(asked: Envelope) -> SuspectAct:
+    action, arguments = wish_in(asked)
+    return SuspectAct(
+        id=asked.id,
+        pseudonym=pseudonym_of(asked),
+        sort="waiting",
+        on=asked.day.isoformat(),
+        slip=asked.arguments["slip"],
+        action=action,
+        arguments={} if action == "allow" else dict(arguments),
+        scan=asked.arguments["scan"],
+        signed_on=asked.arguments["signed_on"],
+    )
 
 
 def _requests(portfolio: Portfolio) -> Iterator[tuple[Record, SuspectAct]]:

@@ -443,6 +443,10 @@ class AccessJournal:
         """Return how many of a staff member's requests are awaiting confirmation on ``day``."""
         return len(self._unconfirmed.data_keys("asker = ? AND last_day >= ?", self._tag(key, "asker"), day))
 
+    def unconfirmed_of(self, key: bytes, day: int) -> list[tuple[Envelope, int]]:
+        """Return the `unconfirmed` requests that a member of staff has entered."""
+        return self._find_unconfirmed("asker = ? AND last_day >= ?", self._tag(key, "asker"), day)
+
     def unconfirmed_for(self, key: bytes, day: int) -> list[tuple[Envelope, int]]:
         """Return the `unconfirmed` requests that register a slip with this key. No other row is read."""
         return self._find_unconfirmed("new_key = ? AND last_day >= ?", self._tag(key, "unconfirmed"), day)

@@ -16,10 +16,10 @@ from ledger.records.state import Use
 from ledger.schema.record_types import is_withdrawal
 from ledger.schema.vocabulary import KEY_STOLEN
 from pledger.errors import ListRefused
-from pledger.protocol.refetch import SuspectAct
+from pledger.protocol.refetch import MEANWHILE, SuspectAct
 from pledger.workspace.after_theft.findings import Choice, Finding, SuspectName, SuspectRecord
-from pledger.workspace.colleagues.names import decide_name
-from pledger.workspace.families.forms import EnteredRequest, disown, enter
+from pledger.workspace.colleagues.names import decide_detail
+from pledger.workspace.families.forms import EnteredRequest, disown, disown_link, enter
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.recording.checks import DOUBTS
 from pledger.workspace.recording.corrections import (
@@ -74,7 +74,7 @@ def _version_to_keep(found: SuspectRecord, choice: Choice) -> Record | None:
 def _misnamed(session: Session, names: Sequence[SuspectName]) -> list[Record]:
     """Return the sound lasting records that are signed with one of these suspect names."""
     kinds = session.record_schema.lasting
-    wrong = {found.pseudonym: found.change.after for found in names} if kinds else {}
+    wrong = {found.pseudonym: found.change.after for found in names if kinds and found.detail == "name"}
     history = session.history()
     signed = SignedNames(session, history)
     records = (held.record for held in history.of_pupils(wrong, None, kinds))
@@ -106,29 +106,39 @@ def settle(session: Session, finding: Finding, choice: Choice) -> EnteredRequest
     Raises `ProblemAnswer` if the node refuses.
     """
     match finding:
-        case SuspectName(pseudonym=pseudonym, change=change):
-            decide_name(session, pseudonym, change, change.after if choice == "keep" else change.before)
-        case SuspectAct(sort=sort) if sort in ("request", "slip") or choice == "undo":
+        case SuspectName(pseudonym=pseudonym, detail=detail, change=change):
+            decide_detail(
+                session, pseudonym, detail, change, change.after if choice == "keep" else change.before
+            )
+        case SuspectAct(sort=sort):
             pupil = session.register.with_pupil(finding.pseudonym)
             assert pupil is not None  # the node is asked only about the register's pupils
-            return _ask_node(session, pupil, finding, choice)
-        case SuspectAct():
-            note_checked(session.store, [finding.id], session.signer.public_key)
+            entered = _ask_node(session, pupil, finding, choice)
+            if entered is None or sort in ("waiting", *MEANWHILE):  # no record tells the node of the decision
+                note_checked(session.store, [finding.id], session.signer.public_key)
+            return entered
         case SuspectRecord(record=record) if is_withdrawal(record.fields):
             note_checked(session.store, [finding.id], session.signer.public_key)
     return None
 
 
-def _ask_node(session: Session, pupil: Pupil, act: SuspectAct, choice: Choice) -> EnteredRequest:
-    """Cancel a suspect slip or request, or enter a family's request again.
+def _ask_node(session: Session, pupil: Pupil, act: SuspectAct, choice: Choice) -> EnteredRequest | None:
+    """Send the request that a choice needs, if it needs one."""
+    match act.sort, choice:
+        case "slip" | "own_slip", "undo":
+            return enter(session, pupil, "end_slip", slip=act.slip, reason=KEY_STOLEN)
+        case "own_link", "undo":
+            disown_link(session, pupil, act.id)
+        case "request", "undo":
+            return disown(session, pupil, act.id)
+        case ("request" | "waiting", "keep") | ("lifted", "undo"):
+            return _enter_again(session, pupil, act)
+    return None
 
-    A request without a form, or whose form is used up, gets the act's id in place of a scan.
-    """
-    if act.sort == "slip":
-        return enter(session, pupil, "end_slip", slip=act.slip, reason=KEY_STOLEN)
-    if act.sort == "request" and choice == "undo":
-        return disown(session, pupil, act.id)
-    has_form = act.sort == "request" and bool(act.scan)
+
+def _enter_again(session: Session, pupil: Pupil, act: SuspectAct) -> EnteredRequest:
+    """Enter a family's request again. If it has no form, or one that is used up, its id stands for a scan."""
+    has_form = act.sort != "lifted" and bool(act.scan)
     return enter(
         session,
         pupil,

@@ -14,9 +14,10 @@ from ledger.records.requests import KEY_KIND
 from ledger.records.rights import is_kept_by
 from ledger.records.state import Use
 from ledger.schema.record_types import is_withdrawal
-from pledger.protocol.refetch import SuspectAct
+from pledger.protocol.refetch import MEANWHILE, SuspectAct
+from pledger.workspace.model.pupil import Detail
 from pledger.workspace.reports.view import WorkspaceView
-from pledger.workspace.store.renamings import Renaming, suspect_renamings
+from pledger.workspace.store.renamings import DETAILS, Renaming, suspect_names, suspect_renamings
 from pledger.workspace.store.thefts import THEFTS, checked_ids
 
 Choice: TypeAlias = Literal["keep", "undo", "earlier", "done"]
@@ -58,15 +59,16 @@ class SuspectRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SuspectName:
-    """A change of a name, which the class register has set back."""
+    """A change of a name or another detail, which the class register has set back."""
 
     pseudonym: bytes
+    detail: Detail
     change: Renaming
 
     @property
     def id(self) -> bytes:
         """A hash that differs for each pupil and change."""
-        return sha256(codec.dump([self.pseudonym, self.change])).digest()
+        return sha256(codec.dump([self.pseudonym, self.detail, self.change])).digest()
 
 
 Finding: TypeAlias = SuspectRecord | SuspectName | SuspectAct
@@ -92,10 +94,23 @@ def find_suspect(view: WorkspaceView) -> list[Finding]:
     if not thefts.keys:
         return []
     checked = checked_ids(view.store)
-    names = suspect_renamings(view.store).items()
+    names = suspect_names(view.store)
+    misnamed = {
+        pupil.pseudonym
+        for pupil in view.register.pupils.values()
+        if names.get(pupil.pseudonym, set()) - {pupil.name}
+    }
     return [
-        *(SuspectName(pseudonym=pseudonym, change=change) for pseudonym, change in names),
-        *(act for act in thefts.acts if act.id not in checked),
+        *(
+            SuspectName(pseudonym=pseudonym, detail=detail, change=change)
+            for detail in DETAILS
+            for pseudonym, change in suspect_renamings(view.store, detail).items()
+        ),
+        *(
+            act
+            for act in thefts.acts
+            if act.id not in checked and (act.sort not in MEANWHILE or act.pseudonym in misnamed)
+        ),
         *_records(view, view.history.suspect_entries, checked),
     ]
 

@@ -16,9 +16,9 @@ from pledger.i18n import say
 from pledger.news import News
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Unreachable
-from pledger.protocol.refetch import SuspectAct, Suspects, ask_suspect_acts, ask_suspects
+from pledger.protocol.refetch import MEANWHILE, Suspects, ask_suspect_acts, ask_suspects
 from pledger.workspace.colleagues.completeness import queue_pupils
-from pledger.workspace.colleagues.names import set_names_back
+from pledger.workspace.colleagues.names import set_details_back
 from pledger.workspace.store.thefts import THEFTS, Thefts, checked_ids
 from pledger.workspace.sync.session import Session
 
@@ -58,7 +58,7 @@ def _note_keys(session: Session, answer: Suspects) -> Thefts:
     )
     with session.store.writing():  # a key is never stored without its news
         THEFTS.refresh(session.store, thefts)
-        set_names_back(session)
+        set_details_back(session)
         if readable - before.downloaded:
             queue_pupils(session, session.settled.all_pseudonyms())
         if thefts.keys - before.keys:
@@ -90,21 +90,24 @@ def _with_acts(session: Session, thefts: Thefts) -> Thefts:
     """Ask about each pupil once, and again while an act is open: a colleague may have dealt with it.
 
     A revoked key adds no acts. The pupils go by pseudonym, because the register's order would name them.
+    What honest staff made `MEANWHILE` leads to no further question, which would show who was renamed.
     """
     if not thefts.keys:
         return thefts
     unit = session.workspace.settings.unit
     checked = checked_ids(session.store)
     pupils = {pseudonym for pseudonym in session.settled.all_pseudonyms() if is_kept_by(pseudonym, unit)}
-    asked = (pupils - thefts.pupils) | {act.pseudonym for act in thefts.acts if act.id not in checked}
-    acts: list[SuspectAct] = [act for act in thefts.acts if act.pseudonym not in asked]
+    waiting = (act for act in thefts.acts if act.id not in checked and act.sort not in MEANWHILE)
+    asked = (pupils - thefts.pupils) | {act.pseudonym for act in waiting}
+    # The node forgets a waiting form after a week, and staff may decide later.
+    acts = {act.id: act for act in thefts.acts if act.pseudonym not in asked or act.sort == "waiting"}
     with session.screen.progress() as progress:
         for done, pseudonym in enumerate(sorted(asked), start=1):
             try:
-                acts += session.ask(partial(ask_suspect_acts, pseudonym))
+                acts |= {act.id: act for act in session.ask(partial(ask_suspect_acts, pseudonym))}
             except ProblemAnswer as answer:
                 if answer.problem.code != "record.scope":
                     raise
                 return thefts  # only a clerk acts for families
             progress(say("Checking families' forms and slips"), done, len(asked))
-    return replace(thefts, acts=tuple(acts), pupils=thefts.pupils | asked)
+    return replace(thefts, acts=tuple(acts.values()), pupils=thefts.pupils | asked)

@@ -7,7 +7,6 @@ is signed, so the node and the slips of the first stay learn nothing.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 from pledger.errors import Usage
 from pledger.workspace.model.pupil import Pupil, earlier_stays
@@ -48,6 +47,4 @@ def store_return(session: Session, earlier: Pupil, returned_as: bytes) -> None:
         raise Usage(
             "the record that {name} has left has not reached the server yet: send it first", earlier.name
         )
-    session.save_pupils(
-        [replace(settled, returned_as=returned_as, return_version=settled.return_version + 1)]
-    )
+    session.store_names(settled.with_detail("returned_as", returned_as.hex()))

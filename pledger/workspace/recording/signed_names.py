@@ -64,5 +64,5 @@ class SignedNames:
         """Yield a person's names, the present one first. She may have been enrolled twice."""
         for line in filter(None, (self.people.get(pseudonym), self._session.register.with_pupil(pseudonym))):
             yield line.name
-            for change in RENAMINGS.read(self._session.store).get(line.pseudonym, ()):
+            for change in RENAMINGS["name"].read(self._session.store).get(line.pseudonym, ()):
                 yield from (change.before, change.after)

@@ -1,6 +1,6 @@
-"""Stores each change of a name in the class register, with the keys that it came from.
+"""Stores each change of a `Detail` in the class register, such as a name, with the keys that it came from.
 
-No record has a name, so only these notes can say what a stolen key has changed
+No record has these details, so only these notes can say what a stolen key has changed
 (`pledger.workspace.colleagues.names`).
 """
 
@@ -9,19 +9,23 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
+from typing import TypeAlias, get_args
 
+from pledger.workspace.model.pupil import Detail
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.thefts import THEFTS
+
+DETAILS: tuple[Detail, ...] = get_args(Detail)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Renaming:
-    """A change of a pupil's name."""
+    """A change of one detail of a pupil."""
 
     before: str = field(repr=False)
     after: str = field(repr=False)
     keys: Mapping[bytes, int]
-    """The key that has typed the name and all that have passed it on, each with the time of that
+    """The key that has made the change and all that have passed it on, each with the time of that
     (milliseconds since 1970)."""
 
     @property
@@ -35,22 +39,36 @@ class Renaming:
         return any(self.keys.get(key, -1) >= since_ms for key, since_ms in stolen.items())
 
 
-RENAMINGS = SealedValue("renamings", dict[bytes, tuple[Renaming, ...]])
-"""Pseudonym to the changes of the pupil's name, the oldest first."""
+Renamings: TypeAlias = Mapping[bytes, Renaming]
+"""Pseudonym to a change of one detail."""
+RENAMINGS = {
+    detail: SealedValue(f"changes_of_{detail}", dict[bytes, tuple[Renaming, ...]]) for detail in DETAILS
+}
+"""For each detail: pseudonym to the changes, the oldest first."""
 
 
-def note_renamings(store: SealedStore, renamings: Mapping[bytes, Renaming]) -> None:
-    """Store the newest change of some pupils' names."""
-    known = RENAMINGS.read(store)
-    longer = {pseudonym: (*known.get(pseudonym, ()), change) for pseudonym, change in renamings.items()}
-    RENAMINGS.refresh(store, known | longer)
+def note_renamings(store: SealedStore, detail: Detail, renamings: Renamings) -> None:
+    """Store the newest change of a detail of some pupils."""
+    if renamings:
+        known = RENAMINGS[detail].read(store)
+        longer = {pseudonym: (*known.get(pseudonym, ()), change) for pseudonym, change in renamings.items()}
+        RENAMINGS[detail].write(store, known | longer)
 
 
-def suspect_renamings(store: SealedStore) -> dict[bytes, Renaming]:
-    """Return the suspect changes on which nobody has decided, each from the last name that was sound."""
+def suspect_renamings(store: SealedStore, detail: Detail) -> dict[bytes, Renaming]:
+    """Return the suspect changes on which nobody has decided, each from the last value that was sound."""
     found = dict[bytes, Renaming]()
-    for pseudonym, changes in RENAMINGS.read(store).items() if THEFTS.read(store).keys else ():
+    for pseudonym, changes in RENAMINGS[detail].read(store).items() if THEFTS.read(store).keys else ():
         suspect = list(takewhile(lambda change: change.is_suspect(store), reversed(changes)))
         if suspect and suspect[-1].before != suspect[0].after:
             found[pseudonym] = replace(suspect[0], before=suspect[-1].before)
     return found
+
+
+def suspect_names(store: SealedStore) -> dict[bytes, set[str]]:
+    """Return the names that stolen keys have given to each pupil, whatever staff have decided since."""
+    return {
+        pseudonym: names
+        for pseudonym, changes in RENAMINGS["name"].read(store).items()
+        if (names := {change.after for change in changes if change.is_suspect(store)})
+    }
