@@ -86,6 +86,7 @@ nav:
       - Python: reference/REFERENCE.md
       - HTTP: reference/HTTP_REFERENCE.md
       - Kinds of record and rules: reference/KINDS.md
+      - Limits of input: reference/LIMITS.md
       - Formats: reference/FORMAT.md
       - Protocol: reference/PROTOCOL.md
       - All known gaps: reference/THREAT_LIST.md

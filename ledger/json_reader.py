@@ -23,6 +23,10 @@ DEPTH_MAX = 32
 """Largest nesting depth of objects and lists: a roster has 11 levels. JSON libraries have limits of their
 own, which differ."""
 
+VALUES_MAX = 3_000_000
+"""Most values and keys, counted by the commas, colons and opening brackets before them. Each takes some 100
+bytes of memory, and a record in a family's saved file has about 50."""
+
 MEMBERS_MAX = 64
 """Largest number of members in an object, or items in a list: three times as many as the longest list of the
 ledger has, the list of kinds."""
@@ -44,8 +48,12 @@ def parse_json(data: bytes, path: str) -> Json:
 
     Raise `Malformed` for JSON that different readers could understand differently: a key that occurs twice in
     an object, fractions, exponents, integers beyond 64 bits, unpaired surrogates, and nesting deeper than
-    `DEPTH_MAX`.
+    `DEPTH_MAX`. The same for more than `VALUES_MAX` values, which could take all memory.
     """
+    if sum(map(data.count, b",:[{")) > VALUES_MAX:
+        raise Malformed(
+            "{path}: has more than {most} values: check that it is the right file", path=path, most=VALUES_MAX
+        )
     try:
         value = json.loads(
             data.decode(),
@@ -55,7 +63,7 @@ def parse_json(data: bytes, path: str) -> Json:
             parse_constant=_refuse_number,
         )
         json.dumps(value, ensure_ascii=False).encode()  # \ud800 is valid JSON, but has no UTF-8
-        is_too_deep = _depth(value) > DEPTH_MAX
+        is_too_deep = depth_of(value) > DEPTH_MAX
     except ValueError as error:
         raise Malformed("{path}: not JSON in UTF-8: {problem}", path=path, problem=error) from None
     except RecursionError:
@@ -169,10 +177,10 @@ def take_boolean(value: Json, path: str) -> bool:
     return value
 
 
-def _depth(value: Json) -> int:
+def depth_of(value: Json) -> int:
     """Return the nesting depth of objects and lists in ``value``: 1 for a list of numbers."""
     parts = value.values() if type(value) is dict else value
-    return 1 + max(map(_depth, parts), default=0) if type(value) in (dict, list) else 0
+    return 1 + max(map(depth_of, parts), default=0) if type(value) in (dict, list) else 0
 
 
 def _unique_members(pairs: list[tuple[str, Json]]) -> dict[str, Json]:

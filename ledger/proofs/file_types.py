@@ -38,6 +38,8 @@ _MEMBERS: Mapping[InputKind, Set[str]] = {
 }
 """Any of these members decides the kind of a JSON file, whose parser then refuses all foreign members. Only a
 family's file may have members that this version does not know."""
+_SEARCHED_BYTES = 1024 * 1024
+"""How much of a damaged file is searched for members. Only a family's saved file is longer."""
 _CARD = re.compile(rb"\x93[\xc4\xc5]")
 """msgpack: a list of three, with bytes first."""
 
@@ -62,7 +64,7 @@ def kind_of(data: bytes) -> InputKind:
     try:
         members = parse_json(data, "file").keys()
     except Malformed:
-        members = {name.decode() for name in re.findall(rb'"([@\w]+)"\s*:', data)}
+        members = {name.decode() for name in re.findall(rb'"([@\w]+)"\s*:', data[:_SEARCHED_BYTES])}
     if "argon2id" in members:
         raise Malformed("nothing was verified: this is a key file, which no ledger can confirm")
     if members == {"@context", "evidence"}:

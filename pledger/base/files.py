@@ -23,29 +23,22 @@ import errno
 import hashlib
 import itertools
 import os
-import re
 import shutil
 import stat
-import tomllib
 from collections.abc import Generator, Iterable, Iterator, Mapping
 from pathlib import Path
 from secrets import token_hex
 from typing import Any, BinaryIO
 
-from ledger.errors import Conflict, LaterVersion, Malformed, StoreError
+from ledger.errors import Conflict, LaterVersion, StoreError
 from ledger.sentence import Sentence
+from ledger.toml_reader import parse_toml
 from pledger.base import system
 
 PRIVATE_MODE = 0o600
 """Mode for keys, the rollback guard and databases: only the node's own user can read and write."""
 PUBLIC_MODE = 0o644
 """Mode for files without secrets that are passed on: everybody can read."""
-
-TOML_POINTS_MAX = 30
-"""Most dots in a TOML key. The parser's time grows with the square of the number of parts."""
-_KEY_PART = r"""[\w-]+|"(?:[^"\\]|\\.)*"|'[^']*'"""
-_LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{TOML_POINTS_MAX + 1}}}")
-"""Matches a key with too many dots, but not a list of addresses."""
 
 _ADVICE = {
     errno.ENOSPC: Sentence("the disk is full: free some space and try again"),
@@ -59,6 +52,10 @@ _ADVICE = {
     errno.ELOOP: Sentence("this is a symbolic link, but a file was expected: remove the link"),
     errno.EIO: Sentence("the disk reports an error: check the disk before anything else"),
 }
+
+
+class FileTooLarge(StoreError):
+    """A file is larger than any file of its kind. The disk works: the file is the wrong one, or damaged."""
 
 
 @contextlib.contextmanager
@@ -317,12 +314,12 @@ def check_no_links(paths: Iterable[Path], *, allows_roots_own: bool) -> None:
 def read_file(path: Path, *, bytes_max: int) -> bytes:
     """Return the content of ``path``.
 
-    Raise `StoreError` if the file cannot be read, or if it has more than ``bytes_max`` bytes.
+    Raise `StoreError` if the file cannot be read, and `FileTooLarge` if it has more than ``bytes_max`` bytes.
     """
     with disk_errors(path), path.open("rb") as file:
         data = file.read(bytes_max + 1)
     if len(data) > bytes_max:
-        raise StoreError(
+        raise FileTooLarge(
             "{path}: the file is larger than {count} bytes, so it cannot be the expected file; check the "
             "path",
             path=path,
@@ -337,26 +334,11 @@ def hash_file(path: Path) -> bytes:
         return hashlib.file_digest(file, "sha256").digest()
 
 
-def parse_toml(data: bytes) -> dict[str, Any]:
-    """Return the table in ``data``; raise `Malformed` with the problem and the number of the line."""
-    try:
-        text = data.decode("utf-8-sig")
-        for number, line in enumerate(text.split("\n"), 1):
-            if _LONG_KEY.search(line):
-                raise Malformed(
-                    "a setting's name contains more than {count} dots in line {number}: shorten the name",
-                    count=TOML_POINTS_MAX,
-                    number=number,
-                )
-        return tomllib.loads(text)
-    except (ValueError, RecursionError) as error:  # ValueError: also for thousands of digits
-        raise Malformed("invalid TOML: {problem}", error) from None
-
-
 def format_toml(values: Mapping[str, Any], text: str = "") -> str:
     """Return the valid TOML ``text`` with these values. All other keys, and all comments, stay as they are.
 
-    None removes a key. A mapping adds its keys to the table of that name.
+    None removes a key. A mapping adds its keys to the table of that name. Raises `Malformed` if `parse_toml`
+    could not read the result.
     """
     import tomlkit  # most commands only read TOML
 
@@ -368,7 +350,9 @@ def format_toml(values: Mapping[str, Any], text: str = "") -> str:
             document.setdefault(key, {}).update(value)
         else:
             document[key] = value
-    return document.as_string()
+    written = document.as_string()
+    parse_toml(written.encode(errors="surrogatepass"))
+    return written
 
 
 def _write(path: Path, data: bytes, mode: int) -> None:

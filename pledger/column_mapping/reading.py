@@ -60,9 +60,11 @@ from pledger.column_mapping.suggestions import (
 )
 from pledger.column_mapping.tables import NO_VALUES, Table, tables_of
 from pledger.column_mapping.words import plain
+from pledger.drafts.cells import ROWS_MAX
 from pledger.drafts.kinds import CLASS_LIST, MARKS, SCHOOL_LISTS, importable
 from pledger.drafts.names import loose
 from pledger.drafts.rows import YES, Row
+from pledger.errors import no_list
 from pledger.sheets.reader import FileSheets
 
 _UNMAPPED = Sentence("all columns are ignored")
@@ -184,6 +186,7 @@ def read_file(
     schools = _own_schools(layouts, school, form)
     if kind != CLASS_LIST and _is_mixed(layouts, school):
         layouts = [replace(layout, mapping=replace(layout.mapping, is_mixed=True)) for layout in layouts]
+    _check_mark_count(layouts, file.name)
     _ask_about_unexplained(layouts, form)
     tables = [_read_table(*pair, schools, school, form) for pair in zip(found, layouts, strict=True)]
     if kind != CLASS_LIST:
@@ -199,6 +202,16 @@ def read_file(
         suggested=suggest(layouts, school, form),
         is_guided=form.is_guided,
     )
+
+
+def _check_mark_count(layouts: Sequence[Layout], file: str) -> None:
+    """Raise `ListMalformed` for more records than a file may have rows. Each mark of a row gives a record."""
+    count = 0
+    for layout in layouts:
+        places = set() if layout.why else {column.place for column in layout.mapping.having(VALUE)}
+        count += sum(len(places & layout.grid.seen[row].keys()) for row in layout.lines.rows)
+    if count > ROWS_MAX:
+        raise no_list(file, Sentence("the file has more than {most} marks: split it into parts", ROWS_MAX))
 
 
 def _ask_about_unexplained(layouts: Sequence[Layout], form: Form) -> None:

@@ -1,11 +1,13 @@
 """Detects a file's format from the content, and reads the sheets. This is the program of the child process.
 
-No reader limits time or memory. Other modules call `pledger.sheets.reader.read_sheets`, which does.
+The readers limit rows and cells, but neither time nor memory. Other modules call
+`pledger.sheets.reader.read_sheets`, which does.
 """
 
 from __future__ import annotations
 
 import io
+import os
 import re
 import sys
 import zipfile
@@ -13,15 +15,14 @@ from dataclasses import dataclass, field, replace
 
 import msgspec
 
+from ledger.errors import Malformed
 from ledger.sentence import Sentence, pack
 from pledger.base.system import forbid_core_dumps, limit_own_memory
 from pledger.drafts.cells import clean
 from pledger.errors import ListMalformed, no_list
 from pledger.sheets.csv_text import decode, read_csv
+from pledger.sheets.limits import UNPACKED_BYTES_MAX, Tally
 from pledger.sheets.sheet import Sheet
-
-CELLS_MAX = 3_000_000
-"""Largest sum of rows times columns that the child returns. It bounds the work of the parent."""
 
 _ARCHIVE = b"PK\x03\x04"
 _OLD_WORKBOOKS = (
@@ -80,19 +81,27 @@ def outcome_of(data: bytes, file: str, encoding: str) -> bytes:
         if any(map(_lacks_roles, sheets)):
             what = Sentence("a OneRoster list of users that does not tell pupils from parents and staff")
             raise _export_error(file, what)
-        if sum(len(sheet.rows) * len(sheet.columns) for sheet in sheets) > CELLS_MAX:
-            raise MemoryError
+        _check_size(sheets)
         return msgspec.json.encode(ReadResult(sheets=sheets, remark=pack(remark)))
     except ListMalformed as error:
         [problem] = error.problems
         return msgspec.json.encode(
             ReadResult(problem=pack(problem.text), row=problem.row, value=problem.value)
         )
-    except MemoryError:
-        raise
+    except Malformed as error:
+        return msgspec.json.encode(ReadResult(problem=pack(str(error))))
+    except (MemoryError, SystemError):  # a library that gets no memory may raise either
+        os._exit(1)  # without memory, Python 3.11 can loop for ever while it passes an exception on
     except Exception as error:  # noqa: BLE001 - on damaged input, libraries raise even AssertionError
         text = Sentence("a damaged or protected file ({problem}): save it again as XLSX", repr(error)[:200])
         return msgspec.json.encode(ReadResult(problem=pack(text)))
+
+
+def _check_size(sheets: list[Sheet]) -> None:
+    tally = Tally()
+    for sheet in sheets:
+        tally.begin_sheet(sheet.name)
+        tally.add(len(sheet.columns), len(sheet.rows))
 
 
 def _read(data: bytes, file: str, encoding: str) -> tuple[list[Sheet], str]:
@@ -127,6 +136,11 @@ def _read_archive(archive: zipfile.ZipFile, file: str) -> list[Sheet]:
     from pledger.sheets.ods import read_ods
     from pledger.sheets.xlsx import Workbook
 
+    if sum(part.file_size for part in archive.infolist()) > UNPACKED_BYTES_MAX:
+        raise Malformed(
+            "the file unpacks to more than {size} MiB: save it as CSV UTF-8, or split it into parts",
+            UNPACKED_BYTES_MAX // 2**20,
+        )
     names = archive.namelist()
     if "content.xml" in names:
         return list(read_ods(archive.read("content.xml")))

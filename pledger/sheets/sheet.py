@@ -54,7 +54,7 @@ class Sheet:
     """The text of a merged area, for each of its other cells."""
     oddities: dict[int, dict[int, Oddity]] = field(default_factory=dict)
     sizes: dict[int, int] = field(default_factory=dict)
-    """Number of cells in each row of a CSV file, with the empty cells."""
+    """Number of cells in each row of a CSV file that has a value, with the empty cells."""
     hidden_rows: set[int] = field(default_factory=set)
     hidden_columns: set[int] = field(default_factory=set)
     is_hidden: bool = False

@@ -13,6 +13,8 @@ from itertools import pairwise
 
 from lxml import etree
 
+from ledger.errors import Malformed
+from pledger.sheets.limits import HTML_DEPTH_MAX, TOO_DEEP, Tally
 from pledger.sheets.sheet import Sheet
 
 _UNSEEN = ("script", "style", "title", "head", "comment", "documentproperties", "worksheetoptions")
@@ -22,16 +24,21 @@ _ROWS = ("tr", "row")
 _TABLES = ("table", "worksheet")
 _LINES = ("br", "p", "div", "h1", "h2", "h3", "h4", "h5", "h6", "li", "body", "caption")
 """Elements that begin a new line outside of tables."""
+_ROW_START = re.compile(rb"<(?:tr|(?:ss:)?row)\b", re.IGNORECASE)
+_VALUE = re.compile(rb"</(?<![>;\s]</)(?:\w+></){0,3}(?:td|th|cell)>", re.IGNORECASE)
+"""Matches the end of a cell with a text."""
 _SIZE = re.compile(r"\s*([0-9]{1,5})")
 """The number at the start of an attribute. Browsers ignore the rest."""
 
 
 def read_page(text: str) -> Sheet | None:
     """Return the rows of a page, or None without a table. Raises if the page is not fully readable."""
+    markup = text.replace("\0", "\N{REPLACEMENT CHARACTER}").encode(errors="replace")
+    Tally().add_markup(markup, _ROW_START, _VALUE)
     reader = _PageReader()
     # Without `huge_tree`, libxml2 stops at a long picture in an attribute.
     parser = etree.HTMLParser(target=reader, encoding="utf-8", huge_tree=True)  # type: ignore[call-overload]
-    etree.fromstring(text.replace("\0", "\N{REPLACEMENT CHARACTER}").encode(errors="replace"), parser)
+    etree.fromstring(markup, parser)
     for fatal in parser.error_log.filter_from_fatals():
         raise ValueError(fatal.message)
     return reader.sheet()
@@ -66,6 +73,8 @@ class _PageReader:
         elif look == "seen" and (tag in _STRUCK or "line-through" in style):
             look = "struck"
         self._looks.append(look)
+        if len(self._looks) > HTML_DEPTH_MAX + 1:
+            raise Malformed(TOO_DEEP, HTML_DEPTH_MAX)
         sizes = {name: int(size[1]) for name, value in said.items() if (size := _SIZE.match(value))}
         if tag == "column":
             self._next_column = sizes.get("index", self._next_column) + 1 + sizes.get("span", 0)

@@ -13,6 +13,7 @@ from typing import Any
 
 import xlrd
 
+from pledger.sheets.limits import Tally
 from pledger.sheets.sheet import BUILT_IN_FORMATS, FIRST_DAYS, Sheet, Shown, shown_number
 
 _DEFAULT_ENCODING = "cp1251"
@@ -33,6 +34,11 @@ def read_xls(data: bytes) -> Iterator[Sheet]:
     book = open_book()
     if book.codepage is None and book.biff_version < _EXCEL_97:
         book = open_book(encoding_override=_DEFAULT_ENCODING)
+    tally = Tally()
+    for source in book.sheets():
+        tally.begin_sheet(source.name)
+        for row in range(source.nrows):
+            tally.add(source.row_len(row) - source.row_values(row).count(""))
     for source in book.sheets():
         sheet = Sheet(name=source.name, is_hidden=bool(source.visibility))
         for row in range(source.nrows):

@@ -13,17 +13,19 @@ import posixpath
 import re
 import zipfile
 from collections.abc import Iterator
-from typing import TypeAlias
 from urllib.parse import unquote
 
 from lxml import etree
 
+from pledger.sheets.limits import Tally, check_cells
 from pledger.sheets.sheet import BUILT_IN_FORMATS, FIRST_DAYS, Sheet, Shown, column_of, shown_number
-
-Element: TypeAlias = etree._Element
+from pledger.sheets.xml_stream import Element, read_elements
 
 _CELL = re.compile("([A-Z]{1,3})([1-9][0-9]{0,6})")
 _ESCAPED = re.compile("_x([0-9A-Fa-f]{4})_")
+_ROW_START = re.compile(rb"<(?:x:)?row\b")
+_VALUE = re.compile(rb"</(?<!></)(?:x:)?[vt]>(?:</(?:x:)?is>)?</(?:x:)?c>")
+"""Matches the end of a cell with a value. Microsoft's library writes the prefix."""
 _YES = ("1", "true")
 _COLUMNS_MAX = 16_384
 """Number of columns that the format has."""
@@ -52,32 +54,34 @@ class Workbook:
     def sheets(self) -> Iterator[Sheet]:
         """Yield all sheets in the order of their tabs."""
         relations = self._relations(self._path)
+        tabs = list(self._tabs(relations))
         paths = dict(relations.values())
-        texts = self._elements(paths.get("sharedStrings", ""), "si")
+        if (shared := paths.get("sharedStrings", "")) in self._parts:
+            check_cells(self._archive.read(self._parts[shared]).count(b"</si>"))
+        texts = self._elements(shared, "si")
         self._texts = {str(number): _text_of(item) for number, item in enumerate(texts)}
         self._read_styles(paths.get("styles", ""))
         if any(item.get("date1904") in _YES for item in self._elements(self._path, "workbookPr")):
             self._first_day = FIRST_DAYS[1]
-        for item in self._elements(self._path, "sheet"):
-            said = {str(name).rpartition("}")[2]: str(value) for name, value in item.items()}
-            sheet = Sheet(name=said["name"], is_hidden=said.get("state", "visible") != "visible")
-            _, path = relations[said["id"]]
-            if path not in self._parts:
-                raise LookupError(path)
+        for path, sheet in tabs:
             self._read_cells(path, sheet)
             yield sheet
 
-    def _elements(self, path: str, *tags: str) -> Iterator[Element]:
-        """Yield the elements with ``tags`` from an XML file in the archive, if that file exists.
+    def _tabs(self, relations: dict[str, tuple[str, str]]) -> Iterator[tuple[str, Sheet]]:
+        """Yield the path of each sheet, and the sheet without cells. Raises `Malformed` at a limit."""
+        tally = Tally()
+        for item in self._elements(self._path, "sheet"):
+            said = {str(name).rpartition("}")[2]: str(value) for name, value in item.items()}
+            _, path = relations[said["id"]]
+            tally.begin_sheet(said["name"])
+            tally.add_markup(self._archive.read(self._parts[path]), _ROW_START, _VALUE)
+            yield path, Sheet(name=said["name"], is_hidden=said.get("state", "visible") != "visible")
 
-        Each element is cleared when the next is read.
-        """
+    def _elements(self, path: str, *tags: str) -> Iterator[Element]:
+        """Yield the elements with ``tags`` from an XML file in the archive, if that file exists."""
         if path in self._parts:
             with self._archive.open(self._parts[path]) as stream:
-                wanted = [f"{{*}}{tag}" for tag in tags]
-                for _, element in etree.iterparse(stream, tag=wanted, resolve_entities=False):
-                    yield element
-                    element.clear()
+                yield from read_elements(stream, *(f"{{*}}{tag}" for tag in tags))
 
     def _relations(self, path: str) -> dict[str, tuple[str, str]]:
         """Return role and path of each part that a part refers to, by id; "" means the archive."""

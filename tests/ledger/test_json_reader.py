@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ledger.errors import Malformed
-from ledger.json_reader import MEMBERS_MAX, take_boolean, take_list, take_map
+from ledger.json_reader import MEMBERS_MAX, VALUES_MAX, parse_json, take_boolean, take_list, take_map
 
 
 def test_an_object_has_only_strings_as_keys() -> None:
@@ -23,3 +23,9 @@ def test_a_text_or_an_overlong_list_is_no_list(value: object) -> None:
 def test_nothing_is_converted_to_a_boolean(value: object) -> None:
     with pytest.raises(Malformed, match=r"uniqueItems: .* is neither true nor false"):
         take_boolean(value, "uniqueItems")
+
+
+def test_json_with_too_many_values_is_refused_before_it_is_parsed() -> None:
+    assert parse_json(b'"' + b"," * VALUES_MAX + b'"', "file") == "," * VALUES_MAX
+    with pytest.raises(Malformed, match="file: has more than 3000000 values"):
+        parse_json(b"[" + b"," * VALUES_MAX, "file")

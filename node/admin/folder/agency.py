@@ -93,7 +93,6 @@ def plan_agency(
     )
     if networks:
         config = with_networks(config, networks)
-    parse_config(config.encode(), directory, "these options")
     check_url(url)
     return AgencyPlan(
         directory=directory,

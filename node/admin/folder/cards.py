@@ -21,7 +21,8 @@ from ledger.governance.public_records import KEYS_MAX, URLS_MAX, Card, format_go
 from ledger.origin import Place, check_name
 from node.admin.folder.keys import REGISTRAR, RootKey, Rotation, apply_rotation, plan_rotation
 from node.admin.reach.local_address import own_client
-from node.directory.config import FILE_BYTES_MAX, FILE_NAME, Config, is_url, parse_config, with_address
+from node.directory.addresses import check_node_url
+from node.directory.config import FILE_BYTES_MAX, FILE_NAME, Config, with_address
 from node.directory.own_cards import note_own_cards
 from node.directory.rosters import load_rosters
 from node.service.agency_files import card_in_force
@@ -76,8 +77,7 @@ def plan_card(config: Config, changes: CardChanges) -> CardPlan:
     before = card_in_force(config)
     replaced = _local_registrar_keys(config.directory, before.card) if REGISTRAR in changes.rotate else []
     for url in changes.urls:
-        if not is_url(url):
-            raise Usage("{url} is not a plain http or https URL, such as https://node.example:8700", url)
+        check_node_url("--url", url)
     rotation = plan_rotation(config, before.card, changes.rotate, before.card.number + 1)
     following = next_card(before, rotation.public, replace(changes, drop=[*changes.drop, *replaced]))
     draft = CardDraft(ledger_id=ledger_id, agency=config.agency, card=following)
@@ -167,9 +167,7 @@ def post_entry(
 def moved_config(config: Config, url: str, listen: str | None) -> bytes:
     """Return the agency's configuration with a new address; raise `Malformed` for an invalid value."""
     text = read_file(config.directory / FILE_NAME, bytes_max=FILE_BYTES_MAX).decode()
-    moved = with_address(text, url, listen).encode()
-    parse_config(moved, config.directory, "these options")
-    return moved
+    return with_address(text, url, listen).encode()
 
 
 def read_entry_file(path: Path) -> Entry:

@@ -7,17 +7,18 @@ and so from a thief. Therefore nothing connects to them to see whether they are 
 from __future__ import annotations
 
 import filecmp
-import tomllib
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from ledger.errors import Malformed, StoreError
 from ledger.sentence import Sentence
-from node.directory.config import FILE_NAME, Config
+from ledger.toml_reader import parse_toml
+from node.directory.config import FILE_BYTES_MAX, FILE_NAME, Config
 from node.service.file_inventory import OFFERED, WITNESSES_FILE
 from node.service.health import HealthFinding
 from node.store.status_files import OLD_STORES_FILE, OldStoresNote, read_note, write_note
-from pledger.base.files import is_file
+from pledger.base.files import is_file, read_file
 from pledger.base.system import as_typed
 
 NAMES_CHARS_MAX = 200
@@ -55,9 +56,10 @@ def _lacking_settings(config: Config, offered: Path) -> str:
 
     The databases are not to be copied, and a restore finds the peers' addresses itself.
     """
-    with suppress(OSError, ValueError, RecursionError):  # the restore has said that the file is not valid
+    with suppress(StoreError, Malformed):  # the restore has said that the file is not valid
         old, present = (
-            tomllib.loads(path.read_text("utf-8")) for path in (offered, config.directory / FILE_NAME)
+            parse_toml(read_file(path, bytes_max=FILE_BYTES_MAX))
+            for path in (offered, config.directory / FILE_NAME)
         )
         names = [name for name, value in old.items() if value and value != present.get(name)]
         shown = (name for name in names if name not in ("log_store", "key_store", "stolen_keys", "peers"))

@@ -21,11 +21,10 @@ from urllib.parse import urlsplit
 from ledger.errors import StoreError
 from ledger.origin import check_name
 from node.admin.backups.backup import backups_in
+from node.directory.addresses import check_address, check_node_url
 from node.directory.config import (
     FILE_NAME,
     Config,
-    is_address,
-    is_url,
     load_config,
     parse_address,
 )
@@ -240,13 +239,22 @@ def newest_service_backup(directory: Path) -> BackupNote | None:
     return BackupNote(file=str(newest[0]), keys=str(keys)) if newest else None
 
 
+def check_addresses(listen: str, readers: Sequence[str]) -> None:
+    """Raise `Usage` unless a web server could pass requests to these addresses."""
+    check_address("--listen", listen)
+    for reader in readers:
+        check_address("--reader-at", reader)
+
+
 def web_configuration(web_server: str, url: str, listen: str, readers: Sequence[str] = ()) -> str:
     """Return the configuration for a web server in front of the node.
 
     The web server passes requests for ``url`` to the node at ``listen``, and to its readers.
     """
-    if not (is_url(url) and url.startswith("https://")):
+    if not url.startswith("https://") or "[" in url:  # nginx's names of caches cannot hold an IPv6 address
         raise Usage("{url} is not an address such as https://school.example", url)
+    check_node_url("--url", url)
+    check_addresses(listen, readers)
     parts = urlsplit(url)
     if readers and web_server != "nginx":
         raise Usage("readers need nginx: add --web-server nginx")
@@ -277,14 +285,6 @@ def check_readers_possible(config: Config) -> None:
         )
 
 
-def _check_readers(server: ServerPlan) -> None:
-    for reader in server.readers:
-        if not is_address(reader):
-            raise Usage("{address} is not a reader's address such as 10.0.0.3:8701", reader)
-    if server.readers and is_file(server.directory / FILE_NAME):
-        check_readers_possible(load_config(server.directory))
-
-
 def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[InstallStep]:
     """Return the steps that a server still needs, and change nothing.
 
@@ -294,7 +294,8 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
     program = Path(sysconfig.get_path("scripts")) / "pledger"
     if server.is_real and not system.is_root():
         raise Usage("only root can install a node: type the command with sudo")
-    _check_readers(server)
+    if server.readers and is_file(server.directory / FILE_NAME):
+        check_readers_possible(load_config(server.directory))
     if server.is_real:  # another root folder is for another system
         system.check_program_usable(*_user_ids(server) or ())
     for path in (program, system.interpreter()):

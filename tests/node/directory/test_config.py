@@ -20,6 +20,7 @@ from node.directory.config import (
     with_stores,
 )
 from node.directory.rosters import load_rosters, unknown_peers
+from pledger.base.files import format_toml
 from tests.support.agencies import found_agencies
 from tests.support.operator_commands import ask
 
@@ -215,7 +216,7 @@ def test_a_peer_with_the_name_of_a_setting_leaves_the_setting(name: str) -> None
 
 
 def test_a_quotation_mark_in_a_value_is_refused_by_the_name_of_its_key() -> None:
-    text = format_config(ledger="l", agency="a", url='http://a"', listen="127.0.0.1:8700", peers={})
+    text = format_toml({"url": 'http://a"'}, NEW)
     assert "node.toml: url: " in refused(text.encode())
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import Conflict, Malformed, StoreError
+from ledger.errors import Conflict, StoreError
 from pledger.base import files
-from pledger.base.files import create_file, open_to_append, parse_toml, replace_file, write_stream
+from pledger.base.files import create_file, open_to_append, replace_file, write_stream
 
 
 @pytest.fixture
@@ -75,18 +75,3 @@ def test_a_pipe_or_device_is_not_replaced_by_a_file(tmp_path: Path) -> None:
     with pytest.raises(StoreError, match="not a file"):
         replace_file(path, b"ours")
     assert path.is_fifo()
-
-
-@pytest.mark.parametrize(
-    "deep",
-    [
-        "a." * 31 + "b = 1",
-        f"[{'a.' * 31}b]",
-        "x = { " + "a." * 31 + "b = 1 }",
-        r""""\"" . '' .""" * 16 + "b = 1",
-    ],
-)
-def test_tables_within_tables_are_refused_before_toml_is_read(deep: str) -> None:
-    """Python's reader takes quadratic time: 60 KB of nested tables kept the reader busy for minutes."""
-    with pytest.raises(Malformed, match="dots in line 2"):
-        parse_toml(f"x = 1\n{deep}\n".encode())

@@ -7,11 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from pledger.errors import ListMalformed
 from pledger.sheets import reader
 from pledger.sheets.sheet import FIRST_DAYS, shown_number
 from tests.conftest import RUN_CHILD
-from tests.support.list_files import archive, book_of_sheet, book_with, cells_of
+from tests.support.list_files import book_of_sheet, book_with, cells_of, refusal, spreadsheet
 
 LISTS = Path(__file__).parents[2] / "vectors" / "lists"
 MEBIBYTE = 2**20
@@ -21,24 +20,6 @@ MEBIBYTE = 2**20
 def child(monkeypatch: pytest.MonkeyPatch) -> None:
     """Read files in a real child process."""
     monkeypatch.setattr(reader, "run_child", RUN_CHILD)
-
-
-def refusal(data: bytes) -> str:
-    with pytest.raises(ListMalformed) as error:
-        reader.read_sheets(data, "list")
-    return error.value.problems[0].text
-
-
-def spreadsheet(rows: str, styles: str = "") -> bytes:
-    """Return an ODS file with one table."""
-    spaces = " ".join(
-        f'xmlns:{name}="urn:oasis:names:tc:opendocument:xmlns:{name}:1.0"'
-        for name in ("office", "style", "table", "text")
-    )
-    table = f'<table:table table:name="7а">{rows}</table:table>'
-    return archive(
-        {"content.xml": f"<office:document-content {spaces}>{styles}{table}</office:document-content>"}
-    )
 
 
 @pytest.mark.slow
@@ -54,16 +35,14 @@ def test_the_child_gives_what_the_readers_give(name: str, monkeypatch: pytest.Mo
     assert from_child == reader.read_sheets(data, name)
 
 
-REPEATED = (
-    '<table:table-row table:number-rows-repeated="1000000"><table:table-cell '
-    'table:number-columns-repeated="1000"><text:p>x</text:p></table:table-cell></table:table-row>'
-)
 BOMBS: dict[str, Callable[[], bytes]] = {
     "tags within tags": lambda: book_with(
         {"xl/worksheets/sheet1.xml": b"<a>" + b"<b/>" * 8_000_000 + b"</a>"}
     ),
-    "a repeated cell": lambda: spreadsheet(REPEATED),
-    "a diagonal": lambda: "".join(";" * row + "x\n" for row in range(1800)).encode(),
+    "hidden columns": lambda: spreadsheet(
+        '<table:table-column table:visibility="collapse" table:number-columns-repeated="1000000000"/>'
+    ),
+    "many small texts": lambda: b"".join(b"%x," % n + b"\n" * (n % 20 == 0) for n in range(1_800_000)),
 }
 
 
@@ -74,8 +53,7 @@ def test_a_small_file_cannot_take_the_memory(
     bomb: Callable[[], bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(reader, "MEMORY_BYTES_MAX", 150 * MEBIBYTE)
-    text = refusal(bomb())
-    assert "not be read within 150 MiB" in text or "XMLSyntaxError" in text, "libxml2 calls it a syntax error"
+    assert "not be read within 150 MiB" in refusal(bomb())
 
 
 @pytest.mark.usefixtures("child")

@@ -1,0 +1,29 @@
+"""Reads the XML of a workbook piece by piece. A whole tree would take ten times the size of its text."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import IO, TypeAlias
+
+from lxml import etree
+
+from ledger.errors import Malformed
+from pledger.sheets.limits import TOO_DEEP, XML_DEPTH_MAX
+
+Element: TypeAlias = etree._Element
+
+
+def read_elements(stream: IO[bytes], *tags: str) -> Iterator[Element]:
+    """Yield the elements with ``tags``. Each is cleared when the next is read, and later dropped."""
+    try:
+        for _, element in etree.iterparse(stream, tag=tags, resolve_entities=False):
+            yield element
+            element.clear()
+            if (before := element.getprevious()) is not None and (parent := element.getparent()) is not None:
+                parent.remove(before)
+    except etree.XMLSyntaxError as error:
+        if error.code == etree.ErrorTypes.ERR_NO_MEMORY:
+            raise MemoryError from None
+        if "Excessive depth" in error.msg:
+            raise Malformed(TOO_DEEP, XML_DEPTH_MAX) from None
+        raise
