@@ -23,9 +23,9 @@ DEPTH_MAX = 32
 """Largest nesting depth of objects and lists: a roster has 11 levels. JSON libraries have limits of their
 own, which differ."""
 
-VALUES_MAX = 3_000_000
+VALUES_MAX = 2**22
 """Most values and keys, counted by the commas, colons and opening brackets before them. Each takes some 100
-bytes of memory, and a record in a family's saved file has about 50."""
+bytes of memory. No roster reaches this number, because no roster has more bytes."""
 
 MEMBERS_MAX = 64
 """Largest number of members in an object, or items in a list: three times as many as the longest list of the

@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from ipaddress import ip_address
 
+from ledger.errors import Malformed
 from ledger.json_reader import shown
-from pledger.errors import Usage
 
 _NAME = r"(?:[\w-]{1,63}\.)*(?![0-9]+\b(?!-))\w[\w-]{0,62}\.?"
 """A host name. Its last part is no number, so that a mistyped IP address is no name."""
@@ -20,10 +20,10 @@ _URL = re.compile("https?://([^/]*)/?")
 
 
 def check_address(option: str, address: str, *, port_min: int = 1) -> None:
-    """Raise `Usage` unless ``address`` is host:port. With ``port_min`` 0, the system may choose the port."""
+    """Raise `Malformed` unless ``address`` is host:port. Port 0 lets the system choose."""
     port = _port_of(address, default=-1)
     if port is None or port < port_min:
-        raise Usage(
+        raise Malformed(
             "{option}: {value} is not an address of the form host:port, such as 127.0.0.1:8700",
             option=option,
             value=shown(address),
@@ -31,10 +31,10 @@ def check_address(option: str, address: str, *, port_min: int = 1) -> None:
 
 
 def check_node_url(option: str, url: str) -> None:
-    """Raise `Usage` unless ``url`` is http or https with a host, perhaps a port, and nothing else."""
+    """Raise `Malformed` unless ``url`` is http or https with a host, perhaps a port, and nothing else."""
     match = _URL.fullmatch(url)
     if not (match and _port_of(match[1], default=80)):
-        raise Usage(
+        raise Malformed(
             "{option}: {value} is not a plain http or https URL, such as https://node.example:8700",
             option=option,
             value=shown(url),

@@ -27,7 +27,6 @@ XML_DEPTH_MAX = 256
 """Deepest nesting of tags in a workbook. libxml2 sets this limit."""
 HTML_DEPTH_MAX = 100_000
 """Deepest nesting of tags in a web page. Each tag that a page forgets to close adds a level."""
-TOO_DEEP = Sentence("the file's tags are nested more than {most} levels deep: save it again as XLSX")
 
 
 class Tally:

@@ -14,7 +14,7 @@ from itertools import pairwise
 from lxml import etree
 
 from ledger.errors import Malformed
-from pledger.sheets.limits import HTML_DEPTH_MAX, TOO_DEEP, Tally
+from pledger.sheets.limits import HTML_DEPTH_MAX, Tally
 from pledger.sheets.sheet import Sheet
 
 _UNSEEN = ("script", "style", "title", "head", "comment", "documentproperties", "worksheetoptions")
@@ -72,9 +72,7 @@ class _PageReader:
             look = "unseen"
         elif look == "seen" and (tag in _STRUCK or "line-through" in style):
             look = "struck"
-        self._looks.append(look)
-        if len(self._looks) > HTML_DEPTH_MAX + 1:
-            raise Malformed(TOO_DEEP, HTML_DEPTH_MAX)
+        self._open(look)
         sizes = {name: int(size[1]) for name, value in said.items() if (size := _SIZE.match(value))}
         if tag == "column":
             self._next_column = sizes.get("index", self._next_column) + 1 + sizes.get("span", 0)
@@ -128,6 +126,14 @@ class _PageReader:
         self._store_text()
         self._sheet.merge(self._areas)
         return self._sheet if self._has_table else None
+
+    def _open(self, look: str) -> None:
+        if len(self._looks) > HTML_DEPTH_MAX:
+            raise Malformed(
+                "the file's tags are nested more than {most} levels deep: save it again as XLSX",
+                HTML_DEPTH_MAX,
+            )
+        self._looks.append(look)
 
     def _begin_cell(self, sizes: Mapping[str, int], column: int) -> None:
         """Open a cell at ``column``, or at the next column that no earlier cell covers."""

@@ -8,7 +8,7 @@ from typing import IO, TypeAlias
 from lxml import etree
 
 from ledger.errors import Malformed
-from pledger.sheets.limits import TOO_DEEP, XML_DEPTH_MAX
+from pledger.sheets.limits import XML_DEPTH_MAX
 
 Element: TypeAlias = etree._Element
 
@@ -24,6 +24,10 @@ def read_elements(stream: IO[bytes], *tags: str) -> Iterator[Element]:
     except etree.XMLSyntaxError as error:
         if error.code == etree.ErrorTypes.ERR_NO_MEMORY:
             raise MemoryError from None
-        if "Excessive depth" in error.msg:
-            raise Malformed(TOO_DEEP, XML_DEPTH_MAX) from None
+        if error.code == etree.ErrorTypes.ERR_RESOURCE_LIMIT:
+            raise Malformed(
+                "the file's tags are nested more than {most} levels deep, or it has a text of many "
+                "megabytes: save it again as XLSX",
+                XML_DEPTH_MAX,
+            ) from None
         raise

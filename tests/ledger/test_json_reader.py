@@ -27,5 +27,5 @@ def test_nothing_is_converted_to_a_boolean(value: object) -> None:
 
 def test_json_with_too_many_values_is_refused_before_it_is_parsed() -> None:
     assert parse_json(b'"' + b"," * VALUES_MAX + b'"', "file") == "," * VALUES_MAX
-    with pytest.raises(Malformed, match="file: has more than 3000000 values"):
+    with pytest.raises(Malformed, match="file: has more than 4194304 values"):
         parse_json(b"[" + b"," * VALUES_MAX, "file")

@@ -491,6 +491,12 @@ def test_a_program_gets_only_errors_that_it_can_import(clerk: Clerk, tmp_path: P
     assert class_raised_by(school.append) is NoWorkspace
 
 
+def test_a_call_with_too_many_facts_signs_nothing(school: Workspace) -> None:
+    with pytest.raises(pledger.Malformed, match="at most 100000 items: pass them in several calls"):
+        school.append(*[mark("p1")] * 100_001)
+    assert len(school.append(mark("p1")).records) == 1
+
+
 def test_an_argument_of_another_class_is_named(school: Workspace) -> None:
     [record] = school.append(mark("p1")).records
     untyped: Any = school
