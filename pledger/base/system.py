@@ -449,6 +449,13 @@ def forbid_core_dumps() -> None:
             ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 0, 0, 0, 0)
 
 
+def return_free_memory() -> None:
+    """Return freed memory to the system. Only the C library of Linux keeps it until it is asked to."""
+    if sys.platform == "linux":
+        with contextlib.suppress(AttributeError):  # musl has no such function, and needs none
+            ctypes.CDLL(None).malloc_trim(0)
+
+
 def limit_own_memory(bytes_max: int) -> None:
     """Limit this process's memory: a larger allocation raises `MemoryError`. Raises `OSError` if that fails.
 

@@ -18,9 +18,16 @@ from tests.support.agencies import DEADLINE_S, REPOSITORY
 
 _DONE = re.compile(r"<(\d+)>\$ ")
 """The shell's prompt, with the exit code of the last command."""
+_STATUS_LINE = re.compile(r"\r(?:[^\r\n]*[━─][^\r\n]*| +)\r(?!\n)")
+"""The line that a slow command draws, or the spaces that erase it."""
 
 Answers = Mapping[str, Callable[[str], str]]
 """The first words of each question, and a function from the whole question to the answer."""
+
+
+def without_status_line(text: str) -> str:
+    """Return what stays on the screen of the text that a terminal has got."""
+    return _STATUS_LINE.sub("", text)
 
 
 class Terminal:
@@ -52,7 +59,7 @@ class Terminal:
             else:
                 self._unread += self._read(0.05)
         self._unread = text[done.end() :].encode()
-        return int(done[1]), text[: done.start()]
+        return int(done[1]), without_status_line(text[: done.start()])
 
     def _read(self, timeout_s: float) -> bytes:
         return os.read(self._screen, 65536) if select.select([self._screen], [], [], timeout_s)[0] else b""

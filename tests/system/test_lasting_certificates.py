@@ -6,6 +6,7 @@ import csv
 import datetime
 import json
 import os
+from contextlib import nullcontext
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -13,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from cli.terminal import output
 from ledger.crypto import SigningKey
 from ledger.records.naming import naming_key
 from ledger.records.requests import slip_id
@@ -479,3 +481,12 @@ def test_only_a_clerk_of_the_organisation_gives_out_links(
     grant(clerk.agency, "other", **scope)
     with pytest.raises(ProblemAnswer, match="only a clerk"):
         issue(Clerk(clerk.agency, "other", clerk.folder / "other"), terms)
+
+
+def test_the_links_of_a_list_show_progress(institute: Institute, monkeypatch: pytest.MonkeyPatch) -> None:
+    steps = list[tuple[str, int, int]]()
+    entry = institute.award()
+    monkeypatch.setattr(lasting_links, "ISSUED_MAX", 2)
+    monkeypatch.setattr(output, "progress", lambda: nullcontext(lambda *step: steps.append(step)))
+    institute.clerk.type("prove", entry, "-o", institute.clerk.folder / "links.csv")
+    assert [step[1:] for step in steps if step[0] == "Certificates"] == [(0, 3), (2, 3)]

@@ -104,7 +104,8 @@ def log_command(
         output.finish(output.CONTESTED)
     output.show(answer.value, *answer.parts)
     output.remark(*map(output.text_of, answer.errors), say("Waiting for new entries. To stop, press Ctrl-C."))
-    _follow(reader, place, node, agency, tails, own_key=own_key)
+    with output.idle():
+        _follow(reader, place, node, agency, tails, own_key=own_key)
 
 
 def _own_key(home: Path) -> bytes | None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from random import Random
@@ -79,7 +78,8 @@ def watch(
     run = partial(_run_round, folder, invitation, parse_networks(networks), 24 * silent_days)
     found = run(None)
     while pause_s is not None:
-        time.sleep(pause_s)
+        with output.idle():
+            time.sleep(pause_s)
         found = run(found)
     weights = {seen.weight for seen in found.observations}
     if "alarm" in weights:
@@ -95,15 +95,9 @@ def _run_round(
     connect = partial(
         open_named_node, chosen_url=invitation.url, networks=networks, timeout_s=TIMEOUT_S, refusal=refusal
     )
-    with ExitStack() as progress:
-
-        def report(found: Round) -> None:
-            progress.close()  # the bars would capture the output
-            _show(found, last)
-
-        step = progress.enter_context(output.progress())
+    with output.progress() as step:
         monitor = Monitor(folder, invitation, connect, silent_hours=silent_hours, progress=step)
-        return monitor.run_round(int(now().timestamp()) // 3600, Random(), report)
+        return monitor.run_round(int(now().timestamp()) // 3600, Random(), partial(_show, last=last))
 
 
 def _show(found: Round, last: Round | None) -> None:

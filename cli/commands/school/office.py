@@ -33,7 +33,8 @@ def office_command(*, no_browser: bool, home: Path) -> None:
                 say("Open this address in your browser (it can be used only once): {address}", address)
             )
 
-    run_office(home, now, show)
+    with output.idle():
+        run_office(home, now, show)
 
 
 COMMANDS = [office_command]

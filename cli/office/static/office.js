@@ -77,11 +77,19 @@ addEventListener("submit", (event) => {
   isLeaving = true;
   if (document.querySelector("[data-again]") && performance.now() - begin < 1000) event.preventDefault();
 });  // a double click on "Open" must not submit a form that nobody has read
+// Any page that keeps the user waiting shows a bar. A download leaves this page open, so `watch` ends the bar.
+const waiting = document.querySelector("[data-waiting]");
+let waitTimer;
+addEventListener("beforeunload", () => {
+  clearTimeout(waitTimer);
+  if (waiting && !line) waitTimer = setTimeout(() => { waiting.hidden = false; }, 1000);
+});
 const joining = document.querySelector("[data-joining]");  // a new user is waiting for their classes
 const watch = async () => {
   const answer = await fetch(`${home}session${isUsed ? "?used" : ""}`).catch(() => null);
   const now = answer && answer.ok ? await answer.text() : "";
   if (now && joining && answer.headers.get("Joining") !== joining.dataset.joining) return location.reload();
+  if (now && answer.headers.get("Answering") === "0") waiting.hidden = true;
   isUsed = false;
   failed = now ? 0 : failed + 1;
   if ((now && (!session || now === session)) || isLeaving || failed === 1) {

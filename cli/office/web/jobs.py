@@ -13,7 +13,7 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 
 from cli.office.web.errors import page_about
-from cli.office.web.responses import Answer, GoTo
+from cli.office.web.responses import Answer
 from cli.wording.news import news_text
 from ledger.log.layout import Progress
 from pledger.news import News
@@ -66,7 +66,10 @@ class Work:
             self.done = done
             self.total = total
 
-        yield step
+        try:
+            yield step
+        finally:
+            step("", 0, 0)  # a full bar would say that the whole job is done
 
 
 def _answer_of(do: Callable[[Work], Answer], work: Work) -> Answer:
@@ -110,12 +113,10 @@ class Worker:
         work.result = self._pool.submit(contextvars.copy_context().run, _answer_of, do, work)
         return work
 
-    def forget_pages(self) -> None:
-        """Drop the finished jobs, except those that only lead to another page."""
+    def forget_pages(self, is_obsolete: Callable[[Answer], bool]) -> None:
+        """Drop the finished jobs whose result is obsolete."""
         for work in list(self.all.values()):
-            if work.is_running or work.result.cancelled():
-                continue
-            if not isinstance(work.result.result(), GoTo):
+            if not (work.is_running or work.result.cancelled()) and is_obsolete(work.result.result()):
                 self.all.pop(work.number, None)
 
     def begin_silent(self, do: Callable[[Work], None]) -> None:

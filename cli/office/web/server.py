@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import gc
 import re
 import secrets
+import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -46,12 +48,15 @@ from cli.office.web.responses import (
 from cli.office.web.routes import Route
 from cli.office.web.sender import OutboxSender
 from cli.office.web.state import Office
+from ledger.caches import clear_caches
 from pledger.base import system
 from pledger.i18n import LANGUAGES, Language, use
 from pledger.theme.style import source_hash, style_sheet
 
 SWEEP_S = 5.0
 """Seconds between two checks whether the office has to be locked, and whether entries have to be sent."""
+HEAVY_S = 1.0
+"""Seconds of processor time after which the office frees memory. Less work cannot have taken much."""
 FORM_BYTES_MAX = 16 * 1024 * 1024
 """Largest form without files. A checkbox for each row of the longest list takes 2 MB."""
 FORMS_KEPT = 64
@@ -86,6 +91,8 @@ class Server:
         self.guard = AccessGuard(office.home)
         self.sender = OutboxSender(office)
         self._pages = ThreadPoolExecutor(1, "pages")
+        self._answering = 0
+        self._freed_s = time.process_time()
         self._application = web.Application(middlewares=[self._guard], client_max_size=FORM_BYTES_MAX)
         self._application.router.add_get("/open", self._log_in)
         inside = f"/{self.guard.folder}/"
@@ -98,14 +105,24 @@ class Server:
             )
 
     async def run_background_tasks(self) -> None:
-        """Loop forever: lock the office when idle, and send waiting entries while the office is open."""
+        """Loop forever: lock the office when idle, free memory, and send waiting entries while it is open."""
         while True:
             await asyncio.sleep(SWEEP_S)
             try:
                 self.office.lock_if_idle()
+                self._free_memory()
                 self.sender.send_when_due()
             except Exception as error:  # noqa: BLE001 - without this loop nothing is locked or sent
                 self.office.note_fault(error)
+
+    def _free_memory(self) -> None:
+        """Give the memory of finished work back to the system, because the office stays open all day."""
+        is_idle = not self._answering and self.office.worker.running is None
+        if is_idle and time.process_time() - self._freed_s > HEAVY_S:
+            clear_caches()  # their values are spread over the freed memory, and would hold most of it
+            gc.collect()
+            system.return_free_memory()
+            self._freed_s = time.process_time()
 
     async def start(self) -> tuple[web.AppRunner, str]:
         """Accept connections from this computer on a free port; return the address that opens the office."""
@@ -167,7 +184,7 @@ class Server:
         raise web.HTTPNotFound
 
     async def _report_lock(self, request: web.Request) -> web.Response:
-        """Tell a page's script whether the office was locked.
+        """Tell a page's script whether the office was locked, and whether another page is being made.
 
         A page where somebody is typing keeps the office open.
         """
@@ -175,9 +192,8 @@ class Server:
         self.office.note_page()
         if "used" in request.query:
             self.office.note_use()
-        return web.Response(
-            text=str(self.office.lock_count), headers={"Joining": str(self.office.joining_count)}
-        )
+        headers = {"Joining": str(self.office.joining_count), "Answering": str(self._answering)}
+        return web.Response(text=str(self.office.lock_count), headers=headers)
 
     async def _show_form_result(self, request: web.Request) -> web.StreamResponse:
         route = self.office.kept(request.match_info["name"], Route)
@@ -186,7 +202,15 @@ class Server:
         return await self._answer(route, request)
 
     async def _answer(self, route: Route, http_request: web.Request) -> web.StreamResponse:
-        """Answer a request for a route: show a page, or handle a form."""
+        """Answer a request for a route, and count it meanwhile."""
+        self._answering += 1
+        try:
+            return await self._show_or_run(route, http_request)
+        finally:
+            self._answering -= 1
+
+    async def _show_or_run(self, route: Route, http_request: web.Request) -> web.StreamResponse:
+        """Show a page, or handle a form."""
         request = await _read_form(http_request, route.bytes_max)
         self.office.lock_if_idle()  # also after hours of sleep, before anything is shown or done
         if not route.path.endswith("{number}"):  # requests for progress come from a script, not from a person
@@ -268,7 +292,7 @@ class Server:
         if is_error_page or (isinstance(answer, Page) and answer is not ENDED):
             is_free = route.is_free and not office.is_open
             shown = Route(path="after", screen=lambda *_: answer, is_free=is_free, needs_node=False)
-            return GoTo(f"after/{office.keep(shown)}")
+            return GoTo(f"after/{office.keep_page(shown, answer)}")
         return answer
 
     def _is_form_valid(self, route: Route, form: ShownForm) -> bool:

@@ -29,12 +29,16 @@ class Covered(NamedTuple):
     """The states of the records that cannot be withdrawn from here, and have not ended otherwise, by hash."""
 
 
-def find_entry(session: Session, name: str) -> OutboxEntry | None:
-    """Return the own entry whose id starts with ``name``, for `covered_in`; None if no entry fits.
+def find_entries(session: Session, names: Sequence[str]) -> dict[str, OutboxEntry | None]:
+    """Map each name to the own entry whose id starts with it, for `covered_in`; to None if no entry fits.
 
     Raises `Usage` for an entry of corrections, whose records have to be named separately.
     """
-    entries = session.outbox.about([name], with_hidden=True)
+    entries = session.outbox.about(names, with_hidden=True)
+    return {name: _entry_named(name, entries) for name in names}
+
+
+def _entry_named(name: str, entries: Sequence[OutboxEntry]) -> OutboxEntry | None:
     matches = [stored for stored in entries if stored.entry_id.hex().startswith(name)]
     if len(name) < PREFIX_MIN or len(matches) != 1:
         return None

@@ -22,6 +22,7 @@ from ledger.tlog.merkle import leaf_hash
 from node.own_log.sequencer import Sequencer
 from node.records.intake.pupils import DISPLACED_MAX, SUMMARY_FORM
 from node.records.store.datakeys import TAG_BYTES, KeyStore
+from node.records.store.record_rows import RecordRows
 from node.store.logs import StoredLeaf
 from pledger.protocol.submission import Submission
 from tests.support.agencies import mark
@@ -379,3 +380,68 @@ def test_a_summary_goes_with_an_expired_record_that_it_may_depend_on(
     school.expire(school.made["anna"][expired])
     assert school.row_of("anna") == b""
     school.check_rows()
+
+
+def decrypted_by(school: SummarySchool, entry: Submission, monkeypatch: pytest.MonkeyPatch) -> int:
+    """Return how many records the node decrypts to check an entry, and then to accept it."""
+    assert entry.private is not None
+    places = list[int]()
+    decrypt = RecordRows.body
+    with monkeypatch.context() as patch:
+        patch.setattr(RecordRows, "body", lambda *given: places.append(given[1]) or decrypt(*given))
+        assert not any(school.judged(*entry.private.records).values())
+        assert school.refusals(entry) == [[]]
+    school.check_rows()
+    return len(places)
+
+
+@pytest.mark.parametrize("is_repaired", [False, True])
+@pytest.mark.parametrize("word", ["withdraw", "misfiled", "correct", "rename"])
+def test_a_withdrawal_or_a_correction_decrypts_only_its_fact(
+    school: SummarySchool, monkeypatch: pytest.MonkeyPatch, word: str, is_repaired: bool
+) -> None:
+    enrol(school, "anna")
+    if is_repaired:
+        school.begin_era()
+    school.enter(*(mark("anna", f"s{number}", number=number) for number in range(30)), number=901)
+    accept(school, "math")
+    renamed = mark("anna", "physics", number=902, supersedes=school.made["anna"][-1].hash)
+    entry = (
+        school.agency.entry([renamed], number=902) if word == "rename" else school.entry([(word, "anna", 0)])
+    )
+    assert decrypted_by(school, entry, monkeypatch) <= 3  # for the check, the commit and the ending
+
+
+def test_a_record_is_replaced_only_once(school: SummarySchool) -> None:
+    """The second withdrawal comes in the same commit, and the third in a later one."""
+    enrol(school, "anna")
+    accept(school, "math")
+    first, second, third = (
+        school.entry([(word, "anna", n)]) for n, word in enumerate(("withdraw", "misfiled", "misfiled"))
+    )
+    assert school.refusals(first, second) == [[], ["record.supersedes"]]
+    assert school.refusals(third) == [["record.supersedes"]]
+    school.check_rows()
+
+
+def test_a_correction_cannot_repeat_another_fact(school: SummarySchool) -> None:
+    enrol(school, "anna")
+    accept(school, "math", "physics")
+    assert school.refusals(school.entry([("correct", "anna", 0)])) == [["record.identity"]]
+
+
+def test_a_record_of_another_pupil_cannot_be_replaced(
+    school: SummarySchool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Two pupils may have the same tag."""
+    monkeypatch.setattr(KeyStore, "pseudonym_tag", lambda *_: bytes(TAG_BYTES))
+    enrol(school, "anna")
+    accept(school, "math")
+    enrol(school, "boris")
+    foreign = mark("boris", number=901, value="4", supersedes=school.made["anna"][-1].hash)
+    assert school.refusals(school.agency.entry([foreign], number=901)) == [["record.supersedes"]]
+
+
+def test_the_withdrawal_of_a_notice_reaches_the_summary(school: SummarySchool) -> None:
+    accept(school, "notice", "withdraw")
+    assert school.refusals(school.entry([("school-1", "anna", 0)])) == [["record.notice"]]
