@@ -56,7 +56,7 @@ class StatusLine:
             while not ended.wait(REDRAW_S):
                 self._draw()
 
-        thread = threading.Thread(target=redraw, name="status line", daemon=True)
+        thread = threading.Thread(target=redraw, name="status", daemon=True)
         thread.start()
         try:
             yield
