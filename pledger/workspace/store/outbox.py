@@ -25,6 +25,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from itertools import chain, repeat
 from pathlib import Path
 from typing import Annotated, Literal, TypeAlias, get_args
@@ -66,7 +67,7 @@ Box: TypeAlias = Literal["own", "shared"]
 BOXES: tuple[Box, ...] = ("own", "shared")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class OutboxEntry:
     """A signed entry with the state that the outbox keeps."""
 
@@ -132,12 +133,11 @@ class OutboxEntry:
             return self
         kept = [record for record in private.records if record.hash not in record_hashes]
         lost = [record.hash for record in private.records if record.hash in record_hashes]
-        labels = {record.hash: label for record, label in zip(private.records, self.labels, strict=False)}
         remaining = replace(private, records=tuple(kept))
         return replace(
             self,
             submission=replace(self.submission, private=remaining),
-            labels=tuple(labels.get(record.hash, "") for record in kept),
+            labels=tuple(self.label_of(record.hash) for record in kept),
             changes=tuple(change for change in self.changes if change.record not in record_hashes),
             gone=(*self.gone, *lost),
         )
@@ -164,10 +164,11 @@ class OutboxEntry:
 
     def label_of(self, record_hash: bytes) -> str:
         """Return the file and row from which a record of this entry came; "" for an unknown hash."""
-        for record, label in zip(self.records, self.labels, strict=False):
-            if record.hash == record_hash:
-                return label
-        return ""
+        return self._labels_by_hash.get(record_hash, "")
+
+    @cached_property
+    def _labels_by_hash(self) -> Mapping[bytes, str]:
+        return {record.hash: label for record, label in zip(self.records, self.labels, strict=False)}
 
 
 class ConfirmedEntries(ListForm, frozen=True, kw_only=True):

@@ -17,6 +17,7 @@ from ledger.records.naming import is_signed_name, link_secret
 from ledger.records.record import Record
 from ledger.records.slip import link_key, name_hash, name_secret, open_name, seal_name
 from ledger.records.state import Use
+from pledger.i18n import say
 from pledger.news import News
 from pledger.protocol.lasting import ISSUED_MAX, IssuedLink, LinkTerms, ask_to_issue
 from pledger.protocol.messages import ProblemAnswer, Unreachable
@@ -97,8 +98,10 @@ def _terms_of(record: Record, secret: bytes, names: Sequence[str]) -> LinkTerms:
 
 def _issue(session: Session, wanted: Sequence[LinkTerms]) -> Mapping[bytes, IssuedLink]:
     issued = list[IssuedLink]()
-    for start in range(0, len(wanted), ISSUED_MAX):
-        issued += session.ask(partial(ask_to_issue, wanted[start : start + ISSUED_MAX]))
+    with session.screen.progress() as progress:
+        for start in range(0, len(wanted), ISSUED_MAX):
+            progress(say("Certificates"), start, len(wanted))
+            issued += session.ask(partial(ask_to_issue, wanted[start : start + ISSUED_MAX]))
     return {terms.record: link for terms, link in zip(wanted, issued, strict=True)}
 
 
