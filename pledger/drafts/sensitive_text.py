@@ -9,9 +9,8 @@ clerk, and cannot stop a careless clerk (THREAT_LIST.md).
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from functools import cached_property
 from itertools import pairwise
 from typing import Any, Literal, NamedTuple
 from unicodedata import combining, normalize
@@ -88,49 +87,23 @@ class _Word(NamedTuple):
 class NameFinder:
     """Finds the names of a class register in texts, in any grammatical case.
 
-    Few texts have any word of a name. So the names are indexed only when such a text comes.
+    Few texts have any word of a name. So a name is indexed only when a text has one of its words.
     """
 
-    def __init__(self, names: Iterable[str]) -> None:
-        """Take full names. The order of surname and given name does not matter."""
-        self._names = list(names)
-        self._stems = set(map(_stem, set(_WORD.findall(" ".join(self._names)))))
+    def __init__(self, names_with: Callable[[str], Iterable[str]]) -> None:
+        """Take a function that returns the full names with a word whose stem is given (`stems_of`).
 
-    def full_name_in(self, text: str) -> str:
-        """Return the first two neighbouring words of a text that name a pupil; "" if there are none."""
-        return self._index.full_name_in(text) if self._has_word_of_name(text) else ""
-
-    def surname_in(self, text: str) -> str:
-        """Return the first word of a text that is a pupil's surname; "" if there is none."""
-        return self._index.surname_in(text) if self._has_word_of_name(text) else ""
-
-    def _has_word_of_name(self, text: str) -> bool:
-        return any(word.stem in self._stems for word in _words(text))
-
-    @cached_property
-    def _index(self) -> _NameIndex:
-        return _NameIndex(self._names)
-
-
-class _NameIndex:
-    """Full names, searchable by the stem of each of their words."""
-
-    def __init__(self, names: Iterable[str]) -> None:
+        The order of surname and given name does not matter.
+        """
+        self._names_with = names_with
+        self._looked_up: set[str] = set()
         self._others: dict[str, set[str]] = {}
         """Stem of a word to the stems of the other words in the names that have the word."""
         self._surnames: set[str] = set()
-        for name in names:
-            parts = [stems for part in name.split() if (stems := {word.stem for word in _words(part)})]
-            for place, stems in enumerate(parts):
-                others = set[str]().union(*parts[:place], *parts[place + 1 :])
-                for stem in stems:
-                    self._others.setdefault(stem, set()).update(others)
-            is_surname_first = "," in name or bool(re.search("[а-я]", name.lower()))
-            self._surnames.update(*parts[:1], *([] if is_surname_first else parts[-1:]))
 
     def full_name_in(self, text: str) -> str:
         """Return two neighbouring words of the same name, or a surname and an initial; else ""."""
-        words = _words(text)
+        words = self._look_up(text)
         for first, second in pairwise(words):
             if second.stem in self._others.get(first.stem, ()):
                 return f"{first.typed} {second.typed}"
@@ -143,7 +116,25 @@ class _NameIndex:
         return ""
 
     def surname_in(self, text: str) -> str:
-        return next((word.typed for word in _words(text) if self._is_surname(word)), "")
+        """Return the first word of a text that is a pupil's surname; "" if there is none."""
+        return next((word.typed for word in self._look_up(text) if self._is_surname(word)), "")
+
+    def _look_up(self, text: str) -> list[_Word]:
+        """Index the names that share a word with a text, and return the text's words."""
+        for stem in stems_of(text) - self._looked_up:
+            self._looked_up.add(stem)
+            for name in self._names_with(stem):
+                self._add(name)
+        return _words(text)
+
+    def _add(self, name: str) -> None:
+        parts = [stems for part in name.split() if (stems := stems_of(part))]
+        for place, stems in enumerate(parts):
+            others = set[str]().union(*parts[:place], *parts[place + 1 :])
+            for stem in stems:
+                self._others.setdefault(stem, set()).update(others)
+        is_surname_first = "," in name or bool(re.search("[а-я]", name.lower()))
+        self._surnames.update(*parts[:1], *([] if is_surname_first else parts[-1:]))
 
     def _is_surname(self, word: _Word) -> bool:
         return word.stem in self._surnames and len(word.stem) >= _SURNAME_LETTERS_MIN
@@ -191,11 +182,16 @@ def _findings(fields: Mapping[str, Any], names: NameFinder) -> Iterator[FieldFin
                     yield replace(finding, field=name)
 
 
+def stems_of(text: str) -> set[str]:
+    """Return the words of a name or another text, in the form in which `NameFinder` compares them."""
+    return set(map(_stem, _WORD.findall(text)))
+
+
 def _words(text: str) -> list[_Word]:
     return [_Word(typed, _stem(typed)) for typed in _WORD.findall(text)]
 
 
-@erasable_cache(maxsize=8192)  # each check reads the whole class register, in which many words repeat
+@erasable_cache(maxsize=8192)  # many words repeat in a class register
 def _stem(word: str) -> str:
     """Return a word in small letters, without accents, apostrophes and the ending of its grammatical case."""
     bare = _RUSSIAN_ENDING.sub("", _POSSESSIVE.sub("", word.casefold().replace("ё", "е")))

@@ -15,6 +15,7 @@ from pledger.workspace.backup.renewal import renew_backup
 from pledger.workspace.backup.save import count_unsaved_names
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.backup_folder import backup_folder
+from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import LOCK_TIMEOUT_S, WorkspaceFolder
 from pledger.workspace.store.unread_news import UNREAD, unread_news
 from pledger.workspace.sync.session import Screen, Session, session_of
@@ -30,6 +31,7 @@ def hold_session(
     *,
     lock_timeout_s: float = LOCK_TIMEOUT_S,
     deferred: Set[NewsCode] = frozenset(),
+    store: SealedStore | None = None,
 ) -> Iterator[Session]:
     """Lock a workspace and yield it as a `Session`. However the block ends, the backup is renewed.
 
@@ -38,9 +40,11 @@ def hold_session(
 
     The screen first gets the news that an earlier session could not show. News with a ``deferred`` code is
     left in `UNREAD` instead: the caller shows it later, and removes it then.
+
+    The ``store`` of an earlier session still has the class register. Drop that store after an erasure.
     """
     with workspace.locked(lock_timeout_s):
-        session = session_of(workspace, signer, screen, now, cancel, deferred=deferred)
+        session = session_of(workspace, signer, screen, now, cancel, deferred=deferred, store=store)
         with using_titles(ledger_titles(session.record_schema)):
             for key, item in unread_news(session.store, session.register).items():
                 if item.code not in deferred:

@@ -42,7 +42,6 @@ from pledger.workspace.backup.save import LASTING, begin_backup, copy_names, own
 from pledger.workspace.colleagues.exchange import read_colleagues, write_colleagues
 from pledger.workspace.store import scans
 from pledger.workspace.store.backup_folder import RENEWAL, RenewalState, backup_folder, folder_in_environment
-from pledger.workspace.store.database import AMONG
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.folder import format_settings, scratch_in
 from pledger.workspace.store.hidden import destroyed_hashes
@@ -57,6 +56,8 @@ _SCAN_FILES = SealedValue("scan_files", tuple[str, ...])
 """In the database of a backup: the names of the files with its scans."""
 _CARRIED_ALONG = ("colleagues", "import_mappings", "no_marks", "school_lists", RENEWAL.name)
 """The `LASTING` tables whose changes cause no renewal, because marks, or the renewal itself, change them."""
+_WRITTEN_ANEW = ("colleagues", RENEWAL.name)
+"""The `LASTING` tables that differ in the backup. A replaced copy would leave empty pages in the file."""
 
 
 def choose_backup_folder(session: Session, folder: Path) -> list[News]:
@@ -84,7 +85,7 @@ def renew_backup(session: Session) -> None:
     try:
         state = RENEWAL.read(session.store)
         folder = backup_folder(session.store)
-        if folder is None or not (state.folder or session.register.all_pseudonyms()):
+        if folder is None or not (state.folder or session.register.pupils or session.register.withdrawn):
             return
         if str(folder) != state.folder:
             state = state.moved_to(folder, session.workspace.home)
@@ -144,12 +145,8 @@ def _is_connected(own: Path, state: RenewalState, home: Path) -> bool:
 
 def _digest(session: Session) -> bytes:
     """Return a hash of everything whose change needs a renewal. No record and no scan is read."""
-    tables = json.dumps([name for name in LASTING if name not in _CARRIED_ALONG])
-    query = f"SELECT sealed FROM sealed_rows WHERE kind {AMONG} ORDER BY kind, name"
-    with session.store.reading() as database:
-        rows = [hashlib.sha256(sealed).digest() for (sealed,) in database.execute(query, [tables])]
     content = [
-        rows,
+        session.store.stamps(*(name for name in LASTING if name not in _CARRIED_ALONG)),
         [stored.changes for stored in _unsent_enrolments(session)],
         [colleague.key for colleague in read_colleagues(session.store).all],
         format_settings(session.workspace.settings),
@@ -209,11 +206,10 @@ def _write_names(session: Session, target: Path, state: RenewalState, scan_files
     with scratch_in(home) as scratch, write_stream(target) as stream:
         names = SealedStore(scratch / "names.db", session.signer)
         with names.writing():
-            copy_names(session.store, names)
+            copy_names(session.store, names, [name for name in LASTING if name not in _WRITTEN_ANEW])
             write_colleagues(names, replace(colleagues, all=without_entries))
             pack_notices(home, names)
             Outbox(names, session.record_schema).put(*_unsent_enrolments(session))
             _SCAN_FILES.write(names, tuple(scan_files))
             RENEWAL.write(names, state)
-        names.compact()  # the rows that were replaced leave no empty pages
         begin_backup(session, stream, names)

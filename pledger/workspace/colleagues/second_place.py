@@ -7,6 +7,7 @@ has pupils already goes on working, and the terminal and the office ask the next
 from __future__ import annotations
 
 from datetime import date
+from itertools import chain
 from pathlib import Path
 
 from ledger.records.rights import is_kept_by
@@ -39,8 +40,8 @@ def has_second_place(store: SealedStore, today: date) -> bool:
 def has_own_pupils(settings: Settings, register: Register) -> bool:
     """Return whether the register has pupils, besides those whose names a school has given to an issuer."""
     return any(
-        not settings.is_issuer or is_kept_by(pseudonym, settings.unit)
-        for pseudonym in register.all_pseudonyms()
+        not settings.is_issuer or is_kept_by(line.pseudonym, settings.unit)
+        for line in chain(register.pupils.values(), register.withdrawn)
     )
 
 

@@ -103,11 +103,10 @@ def issue_certificates(session: Session, records: Iterable[Record]) -> list[tupl
     links = ensure_links(session, [indexed for indexed in held if indexed.record.hash in live])
     suspect = fetch_suspect(session, [link.record.hash for link in links if link.problem])
     problems = [(link, "suspect" if link.record.hash in suspect else str(link.problem)) for link in links]
-    people = session.register.people()
     linked = {link.record.hash for link in links}
     for record in lasting:
         if (newest := latest[record.hash]) is None or newest.hash not in linked:  # the latter is hidden
-            link = LastingLink(record=record, person=people.get(record.pseudonym))
+            link = LastingLink(record=record, person=session.register.person(record.pseudonym))
             problems.append((link, "withheld" if newest else "withdrawn"))
     problems.sort(key=lambda pair: (_order_of(pair[0].person), pair[0].record.hash))
     return [(_certificate_of(link, problem, page), link.record) for link, problem in problems]

@@ -20,6 +20,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Literal, TypeAlias
 
 from ledger.errors import Malformed
@@ -39,6 +40,7 @@ from pledger.drafts.rows import (
     SimilarIds,
     WriterContext,
     draft_row,
+    look_of_id,
 )
 from pledger.errors import CellProblem, Usage
 from pledger.i18n import family_languages, say
@@ -46,11 +48,11 @@ from pledger.workspace.model.local_ids import id_in_class
 from pledger.workspace.model.pupil import (
     LEVEL,
     NUMBER_TAKEN,
-    Children,
     Namesakes,
     Pupil,
     by_number,
     class_fault,
+    name_words,
     second_number_fault,
     stage_of,
 )
@@ -292,12 +294,12 @@ class _ChildFinder:
         self,
         session: Session,
         before: Iterable[Pupil],
-        rows: Iterable[Row],
+        rows: Sequence[Row],
         said: Mapping[str, bool | str],
         *,
         again: bool,
     ) -> None:
-        """Index the class register. ``before`` are the pupils of refused enrolments.
+        """Prepare the search. ``before`` are the pupils of refused enrolments.
 
         For ``rows``, ``said`` and ``again`` see `read_enrolment`.
         """
@@ -307,19 +309,18 @@ class _ChildFinder:
         self._said = said
         self._listed = {row.cells.get(LOCAL_ID, "") for row in rows}
         self._again = again
-        self._children = Children(register.pupils.values())
-        self._by_number = by_number(register.pupils.values())
+        self._index = register.index
+        self._children = register.children
+        numbers = (row.cells.get(name, "") for row in rows for name in (LOCAL_ID, SECOND_NUMBER))
+        self._by_number = by_number(self._index.find(_numbers, *numbers))
         self._found_by_name = set[str]()
-        pseudonyms = {pupil.pseudonym for pupil in register.pupils.values()}
         self._before = {
             pupil.local_id: pupil
             for pupil in (*register.withdrawn, *before)
-            if pupil.pseudonym not in pseudonyms
+            if not register.enrolled(pupil.pseudonym)
         }
-        self._similar = SimilarIds(
-            pupil.local_id for pupil in register.pupils.values() if not pupil.is_former
-        )
-        self._namesakes = Namesakes(register.pupils.values())
+        self._similar = SimilarIds(())
+        self._namesakes = Namesakes((), partial(self._index.find, name_words))
         self._seen = set[str]()
         self._last_numbers: dict[str, int] = {}
         """Class name to the number of the last local id that was made. All smaller numbers are taken."""
@@ -451,7 +452,7 @@ class _ChildFinder:
 
     def _new_child(self, row: Row, name: str, local_id: str) -> ListedChild:
         """Build the list entry for a child whom the class register lacks; ask about a namesake."""
-        fault = self._similar.fault(local_id) if local_id else ""
+        fault = self._id_fault(local_id) if local_id else ""
         local_id = local_id or self._next_id(row.cells["class"])
         nobody = Pupil(local_id=local_id, pseudonym=bytes(PSEUDONYM_BYTES), name="?")
         if local_id in self._seen:
@@ -517,10 +518,16 @@ class _ChildFinder:
             is_open=choice is None and not is_usual,
         )
 
+    def _id_fault(self, local_id: str) -> str:
+        """Return why a new local id looks like an error, or like an id in the register or the list; or ""."""
+        for pupil in self._index.find(_look_of_id, look_of_id(local_id)):
+            self._similar.add(pupil.local_id)
+        return self._similar.fault(local_id)
+
     def _next_id(self, class_name: str) -> str:
         """Return the next free local id in a class, for lists without local ids."""
         number = self._last_numbers.get(class_name, 1)
-        while self._similar.fault(local_id := id_in_class(class_name, number)):
+        while self._id_fault(local_id := id_in_class(class_name, number)):
             number += 1
         self._last_numbers[class_name] = number
         return local_id
@@ -538,6 +545,14 @@ class _ChildFinder:
         if earlier and is_named(earlier.name, name) and is_kept_by(earlier.pseudonym, self._unit):
             return earlier.pseudonym
         return new_portfolio(self._unit, os.urandom)
+
+
+def _numbers(pupil: Pupil) -> tuple[str, ...]:
+    return pupil.numbers
+
+
+def _look_of_id(pupil: Pupil) -> tuple[str, ...]:
+    return () if pupil.is_former else (look_of_id(pupil.local_id),)
 
 
 def _with_return_checked(row: Row, leaver: Pupil) -> Row:
@@ -570,7 +585,7 @@ def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
             local_id=pupil.local_id,
             other=pupil.alias_of,
         )
-    if other in Children(session.register.pupils.values()).other_stays(pupil.pseudonym):
+    if other in session.register.children.other_stays(pupil.pseudonym):
         raise Usage("{name} left and came back, and the two enrolments are linked already", pupil.name)
     cells = {"other_pseudonym": other.pseudonym.hex()}
     return typed_draft(session.writer(), "alias", pupil.local_id, cells, pupil.local_id)

@@ -112,8 +112,7 @@ def read_newcomers(
 
 def default_level(register: Register, class_name: str) -> str:
     """Return the year of study of a newcomer without `Newcomer.class_level`; "" if it has to be given."""
-    pupils = register.pupils.values()
-    if any(pupil.is_here and pupil.class_name == class_name for pupil in pupils):
+    if pupils := register.in_class(class_name):
         return level_of_class(pupils, class_name)
     spelled_out = re.match(r"(?:year|grade) 0?([0-9]+)", class_name, re.IGNORECASE)
     return spelled_out[1] if spelled_out else level_in(class_name)

@@ -81,8 +81,7 @@ def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
     A child who was enrolled twice gets the records under both pseudonyms. Raises `Unreachable` without the
     node, and `ProblemAnswer` if the key has no rights at the pupil's school.
     """
-    duplicates = (other for other in session.register.pupils.values() if other.alias_of == pupil.local_id)
-    pseudonyms = [line.pseudonym for line in (pupil, *duplicates)]
+    pseudonyms = [line.pseudonym for line in (pupil, *session.register.duplicates(pupil))]
     certified = {
         held.entry_id for held in session.outbox.index.records(pseudonyms) if held.state == "certified"
     }
@@ -106,8 +105,8 @@ def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
 
 def note_listed(session: Session, records: Iterable[SignedRecord]) -> None:
     """Add the records that were signed on other computers to `LISTED`."""
-    own = set(session.outbox.ids())
     entries = {bytes.fromhex(record.id): bytes.fromhex(record.entry) for record in records}
+    own = set(filter(session.outbox.has, set(entries.values())))
     LISTED.put(session.store, {name: entry for name, entry in entries.items() if entry not in own})
 
 
@@ -127,7 +126,6 @@ def signed_records(
 
     ``entries`` must not include refused ones.
     """
-    local_ids = {pseudonym: local_id for local_id, pseudonym in session.register.pseudonyms().items()}
     places = dict[bytes, _Place]()
     for stored in entries:
         state: Delivered = "waiting" if stored.state == "waiting" else "accepted"
@@ -136,8 +134,9 @@ def signed_records(
     history = session.history()
     for record in records:
         if record.hash in places:
+            pupil = session.register.enrolled(record.pseudonym)
             yield _described(
-                record, history.state(record), local_ids.get(record.pseudonym, ""), places[record.hash]
+                record, history.state(record), pupil.local_id if pupil else "", places[record.hash]
             )
 
 

@@ -10,7 +10,6 @@ from ledger.records.naming import is_signed_name, link_secret
 from ledger.records.record import Record
 from ledger.records.slip import name_secret
 from pledger.protocol.messages import ProblemAnswer
-from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.history import History
 from pledger.workspace.store.naming_keys import naming_keys
 from pledger.workspace.store.renamings import RENAMINGS
@@ -25,11 +24,6 @@ class SignedNames:
         self._session = session
         self._history = history
         self._authors: dict[bytes, bytes] = {}
-
-    @cached_property
-    def people(self) -> dict[bytes, Pupil]:
-        """Each pseudonym to the line whose name new records are signed with."""
-        return self._session.register.people()
 
     def of(self, record: Record, *, may_ask: bool) -> str | None:
         """Return a record's signed name; "" if it cannot be checked here, None if no known name fits.
@@ -62,7 +56,8 @@ class SignedNames:
 
     def _candidates(self, pseudonym: bytes) -> Iterator[str]:
         """Yield a person's names, the present one first. She may have been enrolled twice."""
-        for line in filter(None, (self.people.get(pseudonym), self._session.register.with_pupil(pseudonym))):
+        register = self._session.register
+        for line in filter(None, (register.person(pseudonym), register.with_pupil(pseudonym))):
             yield line.name
             for change in RENAMINGS.read(self._session.store).get(line.pseudonym, ()):
                 yield from (change.before, change.after)

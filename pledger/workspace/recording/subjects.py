@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from ledger.schema.line import line_key, line_problem
 from pledger.drafts.cells import clean
 from pledger.drafts.curricula import similar_subject
-from pledger.drafts.sensitive_text import NameFinder, review_line
+from pledger.drafts.sensitive_text import review_line
 from pledger.errors import Usage
 from pledger.workspace.store.subjects import DECISIONS, ListName, decide, read_lists
 from pledger.workspace.sync.session import Session
@@ -66,7 +66,7 @@ def _checked(session: Session, name: ListName, typed: str) -> str:
     """Return a typed text; raise `Usage` unless a mark can have the text in the field ``name``."""
     text = clean(typed)
     part = session.record_schema.kinds["subject_result"].schema["properties"][name]
-    pupils = NameFinder(pupil.name for pupil in session.register.pupils.values())
+    pupils = session.register.name_finder()
     refusals = (finding.message for finding in review_line(text, pupils) if finding.is_refusal)
     if why := line_problem(text, part["maxLength"]) or next(refusals, ""):
         raise Usage("“{text}”: {why}", text=text, why=why)

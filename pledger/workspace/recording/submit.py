@@ -114,10 +114,11 @@ def record_drafts(
     pupils_before = session.register.pupils
     session.settle(settled)
     result = submit_entries(session, entries, drafts, named=named, offline=offline)
+    pseudonyms = {record.pseudonym for record in records if record.kind == "transfer"}
+    pseudonyms |= {change.pupil.pseudonym for change in settled}
     left_count = sum(
-        bool(pupil.left) and not old.left
-        for local_id, pupil in session.register.pupils.items()
-        if (old := pupils_before.get(local_id, pupil)) is not pupil
+        bool(pupil.left) and not pupils_before.get(pupil.local_id, pupil).left
+        for pupil in filter(None, map(session.register.enrolled, pseudonyms))
     )
     return replace(result, pupils_left=left_count)
 

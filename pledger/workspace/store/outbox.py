@@ -194,7 +194,12 @@ _CUT_OFF = SealedValue("cut_off_entries", CutOffEntries)
 _CONFIRMED = SealedValue("confirmed_entries", ConfirmedEntries)
 _ACCEPTED = "stage IN ('accepted', 'certified')"
 _UNACCEPTED = f"NOT {_ACCEPTED}"
-"""Waiting or refused. A row with a damaged stage meets this condition too, so the damage is noticed."""
+"""Waiting or refused. A row with a damaged stage meets this condition too, so the damage is noticed.
+An index has these rows, and SQLite uses it only for this very condition."""
+_WITH_ID_PREFIX = (
+    "SELECT named.key FROM json_each(?) CROSS JOIN entries AS named "
+    "ON named.box IN ('own', 'shared') AND named.id BETWEEN value AND value || 'g'"
+)
 
 
 class Outbox:
@@ -383,9 +388,8 @@ class Outbox:
         """
         names = tuple(names)
         tags = json.dumps([tag_number(self.tags.name(name)) for name in names])
-        named = _id_list(entry_id for entry_id in self.ids() if entry_id.hex().startswith(names))
-        condition = f"id {AMONG} OR key IN (SELECT entry FROM search_tags WHERE tag {AMONG})"
-        entries = _oldest_first(self._entries_where(condition, named, tags))
+        condition = f"key IN ({_WITH_ID_PREFIX} UNION SELECT entry FROM search_tags WHERE tag {AMONG})"
+        entries = _oldest_first(self._entries_where(condition, json.dumps(names), tags))
         return entries if with_hidden else without_hidden(self._sealed, entries)
 
     def which_taken_back(self, facts: Set[bytes]) -> set[bytes]:

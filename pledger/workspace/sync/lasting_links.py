@@ -60,8 +60,6 @@ def ensure_links(session: Session, held: Sequence[IndexedRecord]) -> list[Lastin
 
     That order tells the node nothing about the names.
     """
-    people = session.register.people()
-    lines = {line.pseudonym: line for line in session.register.pupils.values()}
     keys = naming_keys(session.store, session.signer)
     entries = session.outbox.index.summaries({indexed.entry_id for indexed in held})
     authors = {entry.entry_id: entry.summary.author for entry in entries}
@@ -70,14 +68,15 @@ def ensure_links(session: Session, held: Sequence[IndexedRecord]) -> list[Lastin
     wanted = list[LinkTerms]()
     for indexed in sorted(held, key=lambda indexed: indexed.record.hash):
         record = indexed.record
-        person = people.get(record.pseudonym)
+        person = session.register.person(record.pseudonym)
         key = keys.get(authors[indexed.entry_id])
         links[record.hash] = LastingLink(
             record=record, person=person, problem="no_key" if person else "no_person"
         )
         if person and key:
             secrets[record.hash] = link_secret(key, record)
-            names = person.name, lines.get(record.pseudonym, person).name  # she may have been enrolled twice
+            line = session.register.enrolled(record.pseudonym) or person
+            names = person.name, line.name  # she may have been enrolled twice
             wanted.append(_terms_of(record, secrets[record.hash], names))
     for name, issued in _issue(session, wanted).items():
         links[name] = _as_issued(links[name], secrets[name], issued)

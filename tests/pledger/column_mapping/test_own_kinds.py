@@ -152,7 +152,7 @@ def test_the_paperwork_can_name_each_kind_and_field_and_no_text_can_name_a_pupil
         for name in kind.labels:
             assert check_fields(kinds["objection"], GOOD["objection"] | {"wrong_field": name}) == []
         fields = {"date": "2026-06-20", **dict.fromkeys(kind.lines, "With Maya Tremblay")}
-        findings = review_fields(fields, NameFinder(["Maya Tremblay"]))
+        findings = review_fields(fields, NameFinder(lambda _stem: ["Maya Tremblay"]))
         assert {finding.field for finding in findings if finding.is_refusal} == set(kind.lines)
 
 

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import pytest
 
-from pledger.drafts.sensitive_text import NameFinder, review_fields, review_line
+from pledger.drafts.sensitive_text import NameFinder, review_fields, review_line, stems_of
 from tests.support.wordings import WORDINGS
 
-NAMES = NameFinder(
-    [
-        "Сказкина Алёна Баюновна",
-        "Небывалов Тихон",
-        "Fernleigh, Nadia",
-        "Zara Baxter-Hume",
-        "O'Brien Seán",
-        "Duke Oswin",
-    ]
+PUPILS = (
+    "Сказкина Алёна Баюновна",
+    "Небывалов Тихон",
+    "Fernleigh, Nadia",
+    "Zara Baxter-Hume",
+    "O'Brien Seán",
+    "Duke Oswin",
 )
+NAMES = NameFinder(lambda stem: [name for name in PUPILS if stem in stems_of(name)])
 
 
 def codes(text: str) -> list[str]:
