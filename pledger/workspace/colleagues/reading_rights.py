@@ -20,6 +20,7 @@ from pledger.workspace.colleagues.file import ColleagueFile, PupilsUse
 from pledger.workspace.model.pupil import Departure, Movement, Pupil
 from pledger.workspace.store.index import RecordIndex
 from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.store.register import Omission, with_omissions
 from pledger.workspace.sync.own_rights import scopes_of
 from pledger.workspace.sync.session import Session
 
@@ -48,6 +49,12 @@ class ReadingRights:
         signed = (name for name, kind in self.record_schema.kinds.items() if kind.writing_roles - {"system"})
         return set(filter(self._covers_all, signed))
 
+    @property
+    def omissions(self) -> tuple[Omission, ...]:
+        """What is taken out of each line of the class register for the colleague."""
+        by_kind = {KEY_KIND: _without_slips, "transfer": _without_way_of_leaving}
+        return tuple(omit for kind, omit in by_kind.items() if not self._covers_all(kind))
+
     def part_of(self, stored: OutboxEntry) -> OutboxEntry | None:
         """Return an entry without the records that the colleague may not read; None if that leaves none."""
         doubtful = [record for record in stored.records if not self._covers(record, is_author=False)]
@@ -67,10 +74,9 @@ class ReadingRights:
         That can be slips, how pupils left, excused marks, and the rows of automatic imports.
         """
         file = replace(file, pupils_use=self._pupils_use(), is_names_only=not self.scopes)
+        file = replace(file, pupils=with_omissions(file.pupils, self.omissions))
         if not self._covers_all(KEY_KIND):
-            file = replace(file, pupils=tuple(map(_without_slips, file.pupils)), slip_events=())
-        if not self._covers_all("transfer"):
-            file = replace(file, pupils=tuple(map(_without_way_of_leaving, file.pupils)))
+            file = replace(file, slip_events=())
         if not self._covers_all("subject_result"):
             file = replace(file, no_marks={})
         if not self._covers_all(*self.written_here):

@@ -196,10 +196,12 @@ _ACCEPTED = "stage IN ('accepted', 'certified')"
 _UNACCEPTED = f"NOT {_ACCEPTED}"
 """Waiting or refused. A row with a damaged stage meets this condition too, so the damage is noticed.
 An index has these rows, and SQLite uses it only for this very condition."""
-_WITH_ID_PREFIX = (
-    "SELECT named.key FROM json_each(?) CROSS JOIN entries AS named "
-    "ON named.box IN ('own', 'shared') AND named.id BETWEEN value AND value || 'g'"
+_NAMED = (
+    "id IN (SELECT entries.id FROM json_each(?) CROSS JOIN entries "
+    "ON box IN ('own', 'shared') AND entries.id BETWEEN value AND value || 'g' "
+    f"UNION SELECT id FROM search_tags CROSS JOIN entries ON entry = key WHERE tag {AMONG})"
 )
+"""Takes the beginnings of entry ids, and search tags. Both are found by an index."""
 
 
 class Outbox:
@@ -388,8 +390,7 @@ class Outbox:
         """
         names = tuple(names)
         tags = json.dumps([tag_number(self.tags.name(name)) for name in names])
-        condition = f"key IN ({_WITH_ID_PREFIX} UNION SELECT entry FROM search_tags WHERE tag {AMONG})"
-        entries = _oldest_first(self._entries_where(condition, json.dumps(names), tags))
+        entries = _oldest_first(self._entries_where(_NAMED, json.dumps(names), tags))
         return entries if with_hidden else without_hidden(self._sealed, entries)
 
     def which_taken_back(self, facts: Set[bytes]) -> set[bytes]:

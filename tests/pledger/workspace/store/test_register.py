@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,8 +11,15 @@ import pytest
 from ledger.errors import Conflict, Malformed
 from pledger.errors import DamagedWorkspace
 from pledger.workspace.model.pupil import Movement
-from pledger.workspace.store.encrypted import SealedStore
-from pledger.workspace.store.register import Register, read_register, write_register
+from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.register import (
+    RECENT_MAX,
+    REGISTER_TABLES,
+    Register,
+    copy_register,
+    read_register,
+    write_register,
+)
 from tests.support.memory_ledger import key, portfolio_of, seed
 from tests.support.register_pupils import NAMES, change, enrolment, pupil
 from tests.support.staff_workspace import store_in
@@ -135,3 +143,66 @@ def test_a_register_that_nothing_changes_is_not_made_again() -> None:
     """An import of marks asks for the register four times."""
     known = register()
     assert known.after(iter(())) is known
+
+
+def enrolled(known: Register, number: int) -> Register:
+    new = pupil(number, id_holder=b"")
+    return known.after([change(new, after=new.movements[0])])
+
+
+def test_newcomers_are_stored_without_the_others_until_there_are_many(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    known = write_register(store, register())
+    stamps = set()
+    for number in range(2, RECENT_MAX + 4):
+        stamps.add(*store.stamps("register"))
+        known = write_register(store, enrolled(read_register(store), number))
+        assert list(read_register(store_in(tmp_path)).pupils.items()) == list(known.pupils.items())
+    assert len(stamps) == 2 and len(known.pupils) == RECENT_MAX + 4
+
+
+def test_a_newcomer_s_old_name_is_in_no_row_after_a_change(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    write_register(store, register(1))
+    known = write_register(store, enrolled(read_register(store), 1))
+    write_register(store, known.knowing([replace(known.pupils["7a-01"], name="Иной")]))
+    rows = [line for table in REGISTER_TABLES for line in SealedValue(table, list).read(store)]
+    assert [line["name"] for line in rows] == [NAMES[0], "Иной"]
+
+
+def test_a_kept_register_goes_with_a_rollback_and_with_an_erasure(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    first = write_register(store, register())
+    with suppress(KeyError), store.writing():
+        write_register(store, enrolled(read_register(store), 2))
+        raise KeyError
+    other = store_in(tmp_path)
+    second = write_register(other, enrolled(first, 3))
+    assert read_register(store) == second
+    assert store.kept(REGISTER_TABLES, Register) is not None
+    store.compact()
+    assert store.kept(REGISTER_TABLES, Register) is None
+
+
+@pytest.mark.parametrize("table", REGISTER_TABLES)
+def test_half_a_register_is_not_copied(tmp_path: Path, table: str) -> None:
+    """Beside the other row of a backup, it would lack pupils or have them twice."""
+    source, target = store_in(tmp_path / "source"), store_in(tmp_path / "target")
+    write_register(source, register())
+    whole = write_register(source, enrolled(read_register(source), 2))
+    copy_register(source, target)
+    write_register(source, enrolled(whole, 3))
+    with source.writing() as database:
+        database.execute("UPDATE sealed_rows SET sealed = zeroblob(100) WHERE kind = ?", [table])
+    with pytest.raises(DamagedWorkspace):
+        copy_register(source, target)
+    assert read_register(target).pupils == whole.pupils
+
+
+def test_indexes_follow_each_change_and_leave_the_earlier_register_alone() -> None:
+    first = register()
+    assert first.in_class("7а") == [pupil(0), pupil(1)]
+    second = enrolled(first, 2)
+    third = second.after([change(pupil(0), after=enrolment(9, "8а"))])
+    classes = [[line.local_id for line in known.in_class("7а")] for known in (first, second, third)]
+    assert classes == [["7a-00", "7a-01"], ["7a-00", "7a-01", "7a-02"], ["7a-01", "7a-02"]]
