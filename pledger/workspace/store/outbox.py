@@ -280,6 +280,19 @@ class Outbox:
         """Return the accepted entries with the given ids, certified or not. Unknown ids are skipped."""
         return self._entries_where(f"{_ACCEPTED} AND id {AMONG}", _id_list(entry_ids))
 
+    def count_gone(self, entry_ids: Iterable[bytes]) -> dict[bytes, int]:
+        """Count the erased and hidden records of accepted entries. An entry that has none stays closed."""
+        wanted = f"{_ACCEPTED} AND id {AMONG}"
+        ids = _id_list(entry_ids)
+        with self._sealed.reading() as database:
+            hidden = self._search_tags(map(bytes.hex, HIDDEN.read(self._sealed).hashes()))
+            found = _ids_where(database, self._sealed.path, f"box = ? AND {wanted}", self._box, ids)
+            has_gaps = f"erased > 0 OR key IN (SELECT entry FROM search_tags WHERE tag {AMONG})"
+            entries = without_hidden(
+                self._sealed, self._entries_where(f"{wanted} AND ({has_gaps})", ids, hidden)
+            )
+        return dict.fromkeys(found, 0) | {stored.entry_id: len(stored.gone) for stored in entries}
+
     def follow(self, era: int) -> None:
         """Mark all accepted entries as uncertified if the log's era has changed, to get new receipts.
 
@@ -389,8 +402,7 @@ class Outbox:
         ``names`` are hex prefixes of record hashes or entry ids.
         """
         names = tuple(names)
-        tags = json.dumps([tag_number(self.tags.name(name)) for name in names])
-        entries = _oldest_first(self._entries_where(_NAMED, json.dumps(names), tags))
+        entries = _oldest_first(self._entries_where(_NAMED, json.dumps(names), self._search_tags(names)))
         return entries if with_hidden else without_hidden(self._sealed, entries)
 
     def which_taken_back(self, facts: Set[bytes]) -> set[bytes]:
@@ -425,6 +437,10 @@ class Outbox:
         if len(matches) != 1:
             raise _prefix_error(prefix, len(matches))
         return matches[0]
+
+    def _search_tags(self, names: Iterable[str]) -> str:
+        """Return the tags of record hashes in hex, as the parameter of `AMONG`."""
+        return json.dumps([tag_number(self.tags.name(name)) for name in names])
 
     def _store(self, database: Database, stored: OutboxEntry) -> None:
         """Insert or replace the row of an entry, with its tags.

@@ -21,9 +21,10 @@ from pledger import Newcomer, Workspace
 from pledger.api import workspace as api
 from pledger.workspace.reports.view import WorkspaceView
 from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk
+from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.memory_folder import tmp_path
 from tests.support.programs import FIRST_DAY, NOTICE, english_clerk, mark, program_of
+from tests.support.school_staff import introduce
 from tests.support.work import Work, steps_by_function, steps_of
 
 __all__ = ["tmp_path"]
@@ -143,6 +144,16 @@ def test_a_correction_does_not_open_the_list_of_its_record(school: GrowingSchool
     correct(first.id)
     steps = steps_by_function(partial(correct, second.id))
     assert steps["pledger/workspace/store/index.py:RecordIndex.records"]
+    assert not steps["pledger/workspace/store/outbox.py:parse_stored"]
+
+
+def test_a_call_does_not_open_the_entries_that_wait_for_a_colleague(school: GrowingSchool) -> None:
+    clerk = school.clerk
+    grant(clerk.agency, "away")
+    introduce(clerk, clerk_of(clerk.agency, clerk.folder / "away", "away"), clerk.folder / "shared")
+    school.program.portfolio("p0")
+    steps = steps_by_function(partial(school.program.portfolio, "p0"))
+    assert len(list(clerk.folder.glob("shared/*/*.pledger"))) > PUPILS // CLASS_SIZE
     assert not steps["pledger/workspace/store/outbox.py:parse_stored"]
 
 
