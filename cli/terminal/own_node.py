@@ -7,12 +7,17 @@ a school without a network must be able to sign at once.
 from __future__ import annotations
 
 import time
+from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from cli.terminal import output
 from pledger.i18n import say
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.node_name import fetch_identity
 from pledger.workspace.store.folder import WorkspaceFolder
+
+if TYPE_CHECKING:
+    from pledger.workspace.sync.session import Session
 
 START_MAX_S = 20.0
 """Seconds to wait. A node starts in about two seconds, and in ten on a busy machine."""
@@ -21,6 +26,15 @@ QUIET_S = 3.0
 POLL_S = 0.1
 _STARTING = ("empty", "peers_silent")
 """The values of ``cause`` in the status of a node that is still starting."""
+
+
+def await_node_of(session: Session) -> None:
+    """Run `await_own_node`, unless the node gives its digest, which the session needs anyway."""
+    if session.workspace.settings.has_own_node and session.digest is None:
+        with suppress(Unreachable):
+            session.note_digest(session.fetch_digest())
+    if session.digest is None:
+        await_own_node(session.workspace)
 
 
 def await_own_node(workspace: WorkspaceFolder) -> None:

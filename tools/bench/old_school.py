@@ -19,7 +19,7 @@ from functools import cached_property, partial
 from itertools import cycle, product
 from pathlib import Path
 
-from pledger.workspace.catch_up import Watch, fetch_digest
+from pledger.workspace.catch_up import catch_up
 from tests import clock
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk
@@ -72,11 +72,10 @@ class RunningSchool:
 
     def idle_round(self) -> float:
         """Ask the node what an open office asks once a minute."""
-        watch = Watch()
 
         def run_round() -> None:
             with at_work(self._clerk) as session:
-                watch.catch_up(session, fetch_digest(session), "receipts", "rights")
+                catch_up(session, "new_receipts", "rights")
 
         for _ in range(2):  # the first round may change the workspace
             run_round()

@@ -39,6 +39,12 @@ def fetch_thefts(session: Session) -> LedgerError | None:
     return None
 
 
+def has_open_acts(session: Session) -> bool:
+    """Return whether a thief's form or slip waits for a clerk. The digest does not show when it is undone."""
+    acts = THEFTS.read(session.store).acts
+    return bool(acts) and not {act.id for act in acts}.issubset(checked_ids(session.store))
+
+
 def fetch_suspect(session: Session, records: Collection[bytes]) -> frozenset[bytes]:
     """Return those of some record hashes that are suspect, whoever signed them. Raises as `Session.ask`."""
     if not records:

@@ -8,7 +8,7 @@ card.
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.governance.public_records import Card
@@ -56,7 +56,7 @@ def find_silent_node(workspace: WorkspaceFolder, cancel: CancelSwitch) -> str | 
 
     Stores nothing.
     """
-    kept = _kept_cards(workspace)
+    kept = _newest_kept(workspace)
     own = workspace.settings.agency
     urls = {
         **workspace.rosters()[-1].urls,
@@ -78,7 +78,7 @@ def find_moved_node(workspace: WorkspaceFolder, card: Card, cancel: CancelSwitch
     url = workspace.settings.url
     if card.rank <= _known_rank(workspace) or is_among(url, card.urls):
         return None
-    kept = _kept_cards(workspace).get(own)
+    kept = _newest_kept(workspace).get(own)
     signed = kept.urls if kept else [workspace.rosters()[-1].urls.get(own, "")]
     return _find_on(card, workspace, cancel) if is_among(url, signed) else None
 
@@ -107,14 +107,18 @@ def _own_card_at(
         return None  # the command reports that the own node is silent
 
 
-def _kept_cards(workspace: WorkspaceFolder) -> dict[str, Card]:
-    """Return the newest card of each agency that `keep_cards` has stored. All is checked again."""
+def kept_cards(workspace: WorkspaceFolder) -> Cards | None:
+    """Return the cards that `keep_cards` has stored, or None. All is checked again."""
     rosters = workspace.rosters()
     try:
-        raw = bytes.fromhex(_note(workspace, _CARDS))
-        return dict(parse_cards(raw, rosters, workspace.ledger_id).newest)
+        return parse_cards(bytes.fromhex(_note(workspace, _CARDS)), rosters, workspace.ledger_id)
     except (ValueError, Malformed, VerificationError):
-        return {}  # none yet, or damaged: the roster has addresses too, and the node's next answer mends it
+        return None  # none yet, or damaged: the roster has addresses too, and the node's next answer mends it
+
+
+def _newest_kept(workspace: WorkspaceFolder) -> Mapping[str, Card]:
+    cards = kept_cards(workspace)
+    return cards.newest if cards else {}
 
 
 def _known_rank(workspace: WorkspaceFolder) -> tuple[int, int]:

@@ -91,7 +91,7 @@ def test_refused_entries_are_sent_automatically_once_the_key_is_granted(
 def test_an_unexpected_fault_in_sending_is_shown(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise lists would wait for ever unnoticed."""
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
-    monkeypatch.setattr(sender, "fetch_digest", lambda session: 1 // 0)
+    monkeypatch.setattr(sender, "_ask_node", lambda session: 1 // 0)
     office = unlocked_office(clerk.home)
     wait_for(lambda: "An internal error occurred (ZeroDivisionError" in office.get("classes"), "the page")
     office.close()

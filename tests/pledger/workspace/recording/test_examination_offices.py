@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from ledger.records.rights import is_kept_by
-from pledger.workspace.catch_up import fetch_digest
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.colleagues.exchange import add_file
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.sync.family_news import fetch_family_news
@@ -79,11 +79,12 @@ def test_an_issuer_hides_an_award_even_if_its_class_register_lacks_the_pupil(
         data = file_for(session, bytes.fromhex(second.key))
     with at_work(second) as session:
         assert add_file(session, data, bytes.fromhex(first.key), sharing=()).entries == 1
-        before = fetch_digest(session)
+        catch_up(session)
+        before = session.fetch_digest()
     slips_of(school, "7a-01")[0].open().ask("erase", {"kinds": ["contest_award"], "period": ""})
     for computer in (first, second):
         with at_work(computer) as session:
             assert fetch_family_news(session)
             assert HIDDEN.read(session.store).requested == {award.hash}, computer.home.name
     with at_work(second) as session:
-        assert fetch_digest(session) != before
+        assert session.fetch_digest() != before
