@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from node.records.actions import DIGEST_OF
 from node.records.store.bodies import BodyStore
 from node.records.store.eraser import Eraser
 from node.records.sync.news_cursor import NewsCursors
@@ -14,8 +15,9 @@ from node.records.sync.news_cursor import NewsCursors
 
 @contextmanager
 def lying_node(*destroyed: bytes) -> Iterator[pytest.MonkeyPatch]:
-    """Let the node call these records destroyed, or all records."""
+    """Let the node call these records destroyed, or all records. Its digest announces that."""
     with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(DIGEST_OF, "lie", lambda _: list(destroyed))
         patch.setattr(NewsCursors, "erased_since", lambda *_: None)
         patch.setattr(BodyStore, "with_lost_bodies", lambda _, entries: list(entries))
         patch.setattr(

@@ -39,6 +39,11 @@ def fetch_thefts(session: Session) -> LedgerError | None:
     return None
 
 
+def has_unasked_entries(session: Session) -> bool:
+    """Return whether entries of a stolen key have arrived since `fetch_thefts`."""
+    return bool(THEFTS.read(session.store).keys) and session.history().has_unasked_entries
+
+
 def has_open_acts(session: Session) -> bool:
     """Return whether a thief's form or slip waits for a clerk. The digest does not show when it is undone."""
     acts = THEFTS.read(session.store).acts

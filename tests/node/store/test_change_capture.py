@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 REPLICATED = """
     access_journal award body_entry branch checkpoint data_keys ended_era ending ending_sweep entry_by_id
     erasure_asked erasure_reason erasures_followed governance hourly_entry invalid_entry kept_proposal
-    kept_proposal_content key_row key_store
+    kept_proposal_content key_row key_store replacing_entry
     leaf link loss mark misfiled newest_entry node nonce outage portfolio proposal_key record record_by_hash
     resent_proof resent_request retention roster_seen school_grant scope since_loss summaries
     summary_generation tag_secrets unconfirmed unknown_refusals used_key visits waiting_school

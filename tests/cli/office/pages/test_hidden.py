@@ -8,6 +8,7 @@ import pytest
 
 from ledger.errors import StoreError
 from node.records.sync.staff_questions import StaffQuestions
+from pledger.workspace.store.bookmark import Bookmark, write_bookmark
 from tests.support.clerks import RESULTS, ROSTER, Clerk
 from tests.support.lying_node import lying_node
 from tests.support.office_client import unlocked_office
@@ -49,6 +50,7 @@ def test_the_first_page_says_that_news_do_not_arrive(clerk: Clerk) -> None:
     with unlocked_office(clerk.home) as office:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(StaffQuestions, "_destroyed", fail)
+            write_bookmark(clerk.store, Bookmark())
             clerk.type("outbox", "send")
         assert "could not be downloaded since" in office.get("classes")
         clerk.type("outbox", "send")

@@ -234,7 +234,7 @@ def test_a_silent_network_costs_one_wait(program: Program, monkeypatch: pytest.M
     program.settle()
     send = AsyncMock(side_effect=NoConnection("no answer from the node"))
     monkeypatch.setattr("pledger.client.http_exchange.exchange", send)
-    with pytest.raises(NoConnection):
+    with pytest.raises(Unreachable):
         program.call()
     assert send.call_count == 1
 

@@ -23,6 +23,7 @@ from node.records.store.bodies import BodyStore
 from node.records.sync.staff_questions import StaffQuestions
 from pledger.workspace.families.forms import countersign, enter, find_waiting
 from pledger.workspace.families.slips import make_slips
+from pledger.workspace.store.bookmark import Bookmark, write_bookmark
 from pledger.workspace.store.hidden import PROOFS
 from pledger.workspace.store.outbox import refused
 from pledger.workspace.sync.erasures import erasures_of
@@ -330,6 +331,7 @@ def test_a_destroyed_record_stays_hidden_when_it_is_no_news_any_more(clerk: Cler
         patch.setattr(
             BodyStore, "with_lost_bodies", lambda bodies, ids: asked.append(len(ids)) or find(bodies, ids)
         )
+        write_bookmark(clerk.store, Bookmark())
         news(clerk)
     assert asked == [1] and marks(clerk) == ["5"]
 

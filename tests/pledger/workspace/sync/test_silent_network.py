@@ -64,8 +64,8 @@ def test_a_node_that_took_its_whole_time_is_asked_nothing_more(
 
     monkeypatch.setattr(http_exchange, "exchange", drip)
     said = new_clerk.type("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
-    # The questions for cards and for losses have a short time limit. Only the check waits for a whole minute.
-    assert asked == ["/v1/cards", REQUESTS_PATH, REQUESTS_PATH] and "the request timed out" in said.stderr
+    # The questions for digest and losses have a short time limit. Only the check waits for a whole minute.
+    assert asked == [REQUESTS_PATH] * 3 and "the request timed out" in said.stderr
     assert new_clerk.states() == ["waiting"]
 
 
