@@ -18,7 +18,7 @@ from pledger.workspace.store.refused_key import KEY_REFUSED
 from pledger.workspace.store.replaced import REPLACED
 from pledger.workspace.store.thefts import THEFTS
 from pledger.workspace.sync.erasures import erasures_of
-from pledger.workspace.sync.family_news import LOSS_REPORT, NEWS_CURSOR, portfolios_to_ask_about
+from pledger.workspace.sync.family_news import LOSS_REPORT, portfolios_to_ask_about
 from pledger.workspace.sync.receipts import Renewal
 from pledger.workspace.sync.session import Session
 
@@ -28,7 +28,6 @@ ANSWERS = (
     HIDDEN,
     KEY_REFUSED,
     LOSS_REPORT,
-    NEWS_CURSOR,
     NEWS_FAILED_MS,
     REPLACED,
     RESTRICTED,

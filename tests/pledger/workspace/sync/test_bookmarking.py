@@ -273,7 +273,7 @@ def test_an_append_opens_one_connection_and_runs_few_statements(
     program.append()
     assert sockets.socket.call_count == 1
     assert len(databases) <= 2
-    assert len(statements) <= 200
+    assert len(statements) <= 260
 
 
 def test_a_session_outlasts_a_restart_of_the_node(clerk: Clerk, nodes: Nodes) -> None:

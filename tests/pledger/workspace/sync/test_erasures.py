@@ -18,6 +18,7 @@ from ledger.records.family import DAYS_TO_ERASE
 from ledger.records.requests import PAPER
 from ledger.records.slip import family_key, slip_key
 from node.records.access.read import RecordAccess
+from node.records.actions import DIGEST_OF
 from node.records.erasure.erasure_proofs import ErasureProofs
 from node.records.store.bodies import BodyStore
 from node.records.sync.staff_questions import StaffQuestions
@@ -263,6 +264,7 @@ def test_a_node_that_invents_requests_hides_nothing_in_silence_and_no_enrolment(
     """A request that waits for the other parent comes without proof, and can hide a record for years."""
     everything, enrolments = sorted(stored(clerk)), live_records(clerk, "enrolment")
     monkeypatch.setattr(RecordAccess, "hidden", lambda *_: everything)
+    monkeypatch.setitem(DIGEST_OF, "lie", lambda _: 1)
     told = "a parent has asked to erase them: 2"
     assert told in news(clerk) and told not in news(clerk)
     assert marks(clerk) == [] and live_records(clerk, "enrolment") == enrolments != []
@@ -277,6 +279,7 @@ def test_a_request_that_was_seen_undone_proves_nothing(clerk: Clerk, clock: Move
     assert marks(clerk) == ["4"]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(RecordAccess, "hidden", lambda *_: [])
+        patch.setitem(DIGEST_OF, "lie", lambda _: 1)
         assert "no longer reports them as erased: 1" in news(clerk)
     clock.later(DAYS_TO_ERASE)
     assert UNPROVEN in news(clerk)
