@@ -9,6 +9,7 @@ import pytest
 from tests.lives.life import play
 from tests.lives.observers.everybody import ways_of_staff
 from tests.lives.observers.outsider import Outsider
+from tests.lives.observers.way import Way
 from tests.lives.school import DIPLOMA, MARK, open_school
 
 pytestmark = pytest.mark.slow
@@ -19,27 +20,29 @@ def test_all_interfaces_agree_after_each_step(tmp_path: Path, seed: int) -> None
     play(seed, tmp_path)
 
 
-@pytest.mark.parametrize("change", ["withdraw", "correct"])
-def test_a_colleague_s_change_counts_before_her_file_arrives(tmp_path: Path, change: str) -> None:
-    """The exports come first, because they have to ask the node themselves."""
+@pytest.mark.parametrize(("change", "flag"), [("withdraw", "withdrawn"), ("correct", "corrected")])
+def test_a_colleague_s_change_counts_before_her_file_arrives(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, change: str, flag: str
+) -> None:
+    """Each way out gets a record that was changed just now, so it has to ask the node itself."""
+    monkeypatch.setattr("cli.office.web.state.NEWS_WAIT_S", 60.0)
     with open_school("school", tmp_path) as school:
+
+        def ways_to(*uses: str) -> list[Way]:
+            return [way for way in ways_of_staff(school) if way.use in uses and way.fits(MARK)]
+
         school.enrol("p1")
-        changed, live = (school.record(school.clerk, "p1", MARK) for _ in range(2))
+        live, *records = (school.record(school.clerk, "p1", MARK) for _ in range(5))
         other = school.new_colleague()
         school.catch_up()
-        getattr(school, change)(other, changed)
-        school.empty_shared_folder()
-        seen = school.ask("p1", "see")
-        for use in ("export", "print", "show"):
-            for way in (way for way in ways_of_staff(school) if way.use == use and way.fits(MARK)):
-                assert way.attempt(changed).cell == "-", way.name
-            if use == "export":
-                assert school.ask("p1", "see") == seen, "the family is told of no access"
-        for way in ways_of_staff(school):
-            if way.use in ("export", "print") and way.fits(MARK):
-                assert way.attempt(live).cell == "yes", way.name
-            if way.use == "tell":
-                assert way.attempt(changed).flags == ("withdrawn" if change == "withdraw" else "corrected",)
+        for way, record in zip(ways_to("export", "print"), records, strict=True):
+            getattr(school, change)(other, record)
+            school.empty_shared_folder()
+            seen = school.ask("p1", "see")
+            assert [way.attempt(one).cell for one in (record, live)] == ["-", "yes"], way.name
+            assert school.ask("p1", "see") == seen, "the family is told of no access"
+        assert {way.attempt(record).cell for way in ways_to("show")} == {"-"}
+        assert {way.attempt(record).flags for way in ways_to("tell")} == {(flag,)}
 
 
 def test_a_link_that_a_restore_has_paused_still_tells_of_a_withdrawal(tmp_path: Path) -> None:

@@ -19,6 +19,7 @@ EARLIEST_YEAR = 1999
 @routes.get("achievements/{year}")
 def show_year(office: Office, request: PageRequest) -> Answer:
     """Show the counts of achievements for the school year in the URL, or for the current year."""
+    office.fetch_news()
     view = office.view()
     year = request.text("year").replace("-", "/") or office.school_year
     enrolments = (pupil.first_enrolment for pupil in view.register.pupils.values())

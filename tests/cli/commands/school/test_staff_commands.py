@@ -287,7 +287,9 @@ def test_a_list_imported_twice_adds_nothing_and_says_so(enrolled: Computer, scri
     node = script()
     result = enrolled.type("import", path)
     assert "2 already recorded" in result.stdout and "nothing new to add" in result.stdout
-    assert (len(enrolled.entries()), node.got, node.asked) == (2, [], 3), "losses, news, and one check"
+    assert (len(enrolled.entries()), node.got, node.asked) == (2, [], 4), (
+        "digest, losses, news, and one check"
+    )
 
 
 def test_a_conflict_is_shown_with_its_row_and_nothing_is_written(enrolled: Computer, script: Script) -> None:
