@@ -42,8 +42,6 @@ class WishVersions:
 
         ``asker`` is all that the result depends on besides these schools' portfolios, such as the rights.
         """
-        if access.losses.pupils_with_proven(prefixes):  # only while a school resends after a data loss
-            return compute()
         moved = access.contents.moved
         schools = [
             (

@@ -110,4 +110,5 @@ def _workspace_state(session: Session) -> bytes:
     with session.store.reading() as database:
         answers = database.execute(query, [json.dumps([answer.name for answer in ANSWERS])]).fetchall()
         last_shared = read_note(database, LAST_SHARED)
-        return hash_of(answers, last_shared, has_cases(session.store), erasures_of(session).today)
+        (erasures,) = database.execute("PRAGMA schema_version").fetchone()  # `compact` raises it
+        return hash_of(answers, last_shared, erasures, has_cases(session.store), erasures_of(session).today)
