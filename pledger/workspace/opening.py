@@ -17,7 +17,8 @@ from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.backup_folder import backup_folder
 from pledger.workspace.store.folder import LOCK_TIMEOUT_S, WorkspaceFolder
 from pledger.workspace.store.unread_news import UNREAD, unread_news
-from pledger.workspace.sync.session import Screen, Session, session_of
+from pledger.workspace.sync import session as sessions
+from pledger.workspace.sync.session import Screen, Session
 
 
 @contextlib.contextmanager
@@ -39,22 +40,25 @@ def hold_session(
     The screen first gets the news that an earlier session could not show. News with a ``deferred`` code is
     left in `UNREAD` instead: the caller shows it later, and removes it then.
     """
-    with workspace.locked(lock_timeout_s):
-        session = session_of(workspace, signer, screen, now, cancel, deferred=deferred)
-        with using_titles(ledger_titles(session.record_schema)):
-            for key, item in unread_news(session.store, session.register).items():
-                if item.code not in deferred:
-                    screen.tell(item)
-                    UNREAD.remove(session.store, [key])
-            pupils_before = len(session.register.pupils)
-            try:
-                yield session
-            finally:
-                # A fault of the workspace's own disk must not hide the result of the work.
-                with contextlib.suppress(StoreError):
-                    renew_backup(session)
-                    if len(session.register.pupils) > pupils_before and not backup_folder(session.store):
-                        _tell_of_unsaved_names(session)
+    with (
+        sessions.hold_session(
+            workspace, signer, screen, now, cancel, lock_timeout_s=lock_timeout_s, deferred=deferred
+        ) as session,
+        using_titles(ledger_titles(session.record_schema)),
+    ):
+        for key, item in unread_news(session.store, session.register).items():
+            if item.code not in deferred:
+                screen.tell(item)
+                UNREAD.remove(session.store, [key])
+        pupils_before = len(session.register.pupils)
+        try:
+            yield session
+        finally:
+            # A fault of the workspace's own disk must not hide the result of the work.
+            with contextlib.suppress(StoreError):
+                renew_backup(session)
+                if len(session.register.pupils) > pupils_before and not backup_folder(session.store):
+                    _tell_of_unsaved_names(session)
 
 
 def _tell_of_unsaved_names(session: Session) -> None:

@@ -61,6 +61,9 @@ EARLIER_MAX = 8
 """Largest number of earlier receipts in an entry. Two that contradict each other are enough as evidence, and
 a node that sends more must not fill the disk."""
 
+LAST_SHARED = "last_shared"
+"""The name of a note that changes whenever a colleague's entry is stored."""
+
 State: TypeAlias = Literal["waiting", "accepted", "refused"]
 Box: TypeAlias = Literal["own", "shared"]
 BOXES: tuple[Box, ...] = ("own", "shared")
@@ -195,6 +198,11 @@ _CONFIRMED = SealedValue("confirmed_entries", ConfirmedEntries)
 _ACCEPTED = "stage IN ('accepted', 'certified')"
 _UNACCEPTED = f"NOT {_ACCEPTED}"
 """Waiting or refused. A row with a damaged stage meets this condition too, so the damage is noticed."""
+_INSERT = "INSERT INTO entries VALUES (NULL, :box, :id, :stage, :number, :records, :erased, :sealed)"
+_UPDATE = (
+    "UPDATE entries SET (stage, number, records, erased, sealed) = "
+    "(:stage, :number, :records, :erased, :sealed) WHERE key = :key"
+)
 
 
 class Outbox:
@@ -335,6 +343,10 @@ class Outbox:
         """Return the ids of the accepted entries, in ascending order."""
         return self._ids_where(_ACCEPTED)
 
+    def whole_ids(self) -> list[bytes]:
+        """Return the ids of the accepted entries that have the content of all their records."""
+        return self._ids_where(f"{_ACCEPTED} AND erased = 0")
+
     def ids_with_records(self) -> list[bytes]:
         """Return the ids of the accepted entries, except entries whose records are all erased.
 
@@ -443,16 +455,18 @@ class Outbox:
         query = "SELECT key, records FROM entries WHERE box = ? AND id = ?"
         before = database.execute(query, [self._box, name]).fetchone()
         if before is None:
-            key = database.table("entries").insert({"box": self._box, "id": name, **row}).last_rowid
+            key = database.execute(_INSERT, {"box": self._box, "id": name, **row}).lastrowid
             records_before = None
         else:
             key, records_before = before
-            database.table("entries").update(key, row)
+            database.execute(_UPDATE, {"key": key, **row})
         assert key is not None
         if records_before != len(stored.records):  # a new entry, or an erasure
             self._store_index_rows(database, key, stored)
             if records_before is not None:
                 delete_unnamed_scans(database)
+        if self._box == "shared":
+            write_note(database, LAST_SHARED, hashlib.sha256(sealed).hexdigest())
         facts = [(key, fact) for fact in stored.taken_back]
         database.conn.executemany("INSERT OR IGNORE INTO withdrawn_facts (entry, tag) VALUES (?, ?)", facts)
         # An import reads its entries back at once.
