@@ -18,11 +18,13 @@ from ledger.records.family import DAYS_TO_ERASE
 from ledger.records.requests import PAPER
 from ledger.records.slip import family_key, slip_key
 from node.records.access.read import RecordAccess
+from node.records.actions import DIGEST_OF
 from node.records.erasure.erasure_proofs import ErasureProofs
 from node.records.store.bodies import BodyStore
 from node.records.sync.staff_questions import StaffQuestions
 from pledger.workspace.families.forms import countersign, enter, find_waiting
 from pledger.workspace.families.slips import make_slips
+from pledger.workspace.store.bookmark import Bookmark, write_bookmark
 from pledger.workspace.store.hidden import PROOFS
 from pledger.workspace.store.outbox import refused
 from pledger.workspace.sync.erasures import erasures_of
@@ -262,6 +264,7 @@ def test_a_node_that_invents_requests_hides_nothing_in_silence_and_no_enrolment(
     """A request that waits for the other parent comes without proof, and can hide a record for years."""
     everything, enrolments = sorted(stored(clerk)), live_records(clerk, "enrolment")
     monkeypatch.setattr(RecordAccess, "hidden", lambda *_: everything)
+    monkeypatch.setitem(DIGEST_OF, "lie", lambda _: 1)
     told = "a parent has asked to erase them: 2"
     assert told in news(clerk) and told not in news(clerk)
     assert marks(clerk) == [] and live_records(clerk, "enrolment") == enrolments != []
@@ -276,6 +279,7 @@ def test_a_request_that_was_seen_undone_proves_nothing(clerk: Clerk, clock: Move
     assert marks(clerk) == ["4"]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(RecordAccess, "hidden", lambda *_: [])
+        patch.setitem(DIGEST_OF, "lie", lambda _: 1)
         assert "no longer reports them as erased: 1" in news(clerk)
     clock.later(DAYS_TO_ERASE)
     assert UNPROVEN in news(clerk)
@@ -330,6 +334,7 @@ def test_a_destroyed_record_stays_hidden_when_it_is_no_news_any_more(clerk: Cler
         patch.setattr(
             BodyStore, "with_lost_bodies", lambda bodies, ids: asked.append(len(ids)) or find(bodies, ids)
         )
+        write_bookmark(clerk.store, Bookmark())
         news(clerk)
     assert asked == [1] and marks(clerk) == ["5"]
 
