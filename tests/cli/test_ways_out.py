@@ -198,13 +198,16 @@ def test_a_revoked_computer_shows_no_records(clerk: Clerk, award: str, family: H
         assert [path for path, text in pages_of(office, "classes") if CHESS in text or "Quiz" in text] == []
 
 
+@pytest.mark.parametrize("has_other_school", [False, True])
 def test_a_leavers_computer_shows_no_records_until_her_rights_are_renewed(
-    clerk: Clerk, family: HeldSlip, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+    clerk: Clerk, family: HeldSlip, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, has_other_school: bool
 ) -> None:
     """After the renewal it first learns what was hidden meanwhile."""
     grant(clerk.agency, "leaver", until=day_number(now().date()) + 2)
     leaver = clerk_of(clerk.agency, clerk.home.with_name("leaver"), "leaver")
     exchange(clerk, leaver)
+    if has_other_school:
+        grant(clerk.agency, "leaver", unit="school-other")
     assert CHESS in leaver.type("portfolio", "--all").stdout
     MovedClock(monkeypatch, clerk.agency, nodes).later(3)
     assert "shows no records" in leaver.type("portfolio", "--all", code=4).output

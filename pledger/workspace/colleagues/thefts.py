@@ -46,8 +46,13 @@ def has_unasked_entries(session: Session) -> bool:
 
 def has_open_acts(session: Session) -> bool:
     """Return whether a thief's form or slip waits for a clerk. The digest does not show when it is undone."""
-    acts = THEFTS.read(session.store).acts
-    return bool(acts) and not {act.id for act in acts}.issubset(checked_ids(session.store))
+    return bool(_pupils_with_open_acts(session, THEFTS.read(session.store)))
+
+
+def _pupils_with_open_acts(session: Session, thefts: Thefts) -> set[bytes]:
+    """What honest staff made `MEANWHILE` does not count: a further question would show who was renamed."""
+    checked = checked_ids(session.store) if thefts.acts else set()
+    return {act.pseudonym for act in thefts.acts if act.id not in checked and act.sort not in MEANWHILE}
 
 
 def fetch_suspect(session: Session, records: Collection[bytes]) -> frozenset[bytes]:
@@ -101,15 +106,12 @@ def _with_acts(session: Session, thefts: Thefts) -> Thefts:
     """Ask about each pupil once, and again while an act is open: a colleague may have dealt with it.
 
     A revoked key adds no acts. The pupils go by pseudonym, because the register's order would name them.
-    What honest staff made `MEANWHILE` leads to no further question, which would show who was renamed.
     """
     if not thefts.keys:
         return thefts
     unit = session.workspace.settings.unit
-    checked = checked_ids(session.store)
     pupils = {pseudonym for pseudonym in session.settled.all_pseudonyms() if is_kept_by(pseudonym, unit)}
-    waiting = (act for act in thefts.acts if act.id not in checked and act.sort not in MEANWHILE)
-    asked = (pupils - thefts.pupils) | {act.pseudonym for act in waiting}
+    asked = (pupils - thefts.pupils) | _pupils_with_open_acts(session, thefts)
     # The node forgets a waiting form after a week, and staff may decide later.
     acts = {act.id: act for act in thefts.acts if act.pseudonym not in asked or act.sort == "waiting"}
     with session.screen.progress() as progress:

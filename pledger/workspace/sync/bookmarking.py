@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import json
 from contextlib import suppress
 from dataclasses import replace
 
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.signed_request import schools_of
 from pledger.workspace.store.bookmark import Bookmark, hash_of, read_bookmark, write_bookmark
-from pledger.workspace.store.database import AMONG, read_note
+from pledger.workspace.store.database import read_note
 from pledger.workspace.store.disputes import DISPUTES, NEWS_FAILED_MS, RESTRICTED
 from pledger.workspace.store.feed_cases import has_cases
 from pledger.workspace.store.hidden import ERASURE_NEWS, HIDDEN
@@ -106,9 +105,8 @@ def _newest_entries(session: Session) -> bytes:
 
 def _workspace_state(session: Session) -> bytes:
     """Return the `Bookmark.workspace`. No entry and no pupil is read."""
-    query = f"SELECT CAST(sealed AS BLOB) FROM sealed_rows WHERE kind {AMONG} ORDER BY kind"
     with session.store.reading() as database:
-        answers = database.execute(query, [json.dumps([answer.name for answer in ANSWERS])]).fetchall()
+        answers = session.store.stamps(*(answer.name for answer in ANSWERS))
         last_shared = read_note(database, LAST_SHARED)
         (erasures,) = database.execute("PRAGMA schema_version").fetchone()  # `compact` raises it
         return hash_of(answers, last_shared, erasures, has_cases(session.store), erasures_of(session).today)
