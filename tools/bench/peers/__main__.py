@@ -1,8 +1,9 @@
 """Compares pledger with other programs: ``python -m tools.bench.peers [--only TABLE] [--quick]``.
 
-The first table has durable servers (`servers`), and the second replicated ones (`confirming`). The third has
-hypercore, ssb-db2, git and SQLite. npm installs the first two of these into a temporary folder; if that
-fails, they are named and left out. A run at full size writes its tables into docs/reference/PERFORMANCE.md.
+The first table has the `aims`, the second durable servers (`servers`), and the third replicated ones
+(`confirming`). The last has hypercore, ssb-db2, git and SQLite. npm installs the first two of these into a
+temporary folder; if that fails, they are named and left out. A run at full size writes its tables into
+docs/reference/PERFORMANCE.md.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from pathlib import Path
 from tests import clock
 from tools.bench import appending, big_tree, replicating, report, verifying
 from tools.bench.measuring import Measurement, Result, Size, scratch_folder
-from tools.bench.peers import confirming, git, rows, servers
-from tools.bench.peers.node_peer import LeftOut, NodePeer
+from tools.bench.peers import aims, confirming, git, rows, servers
+from tools.bench.peers.node_peer import HYPERCORE, SSB, LeftOut, NodePeer
 from tools.bench.scrubs import without_scrubs
 
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
@@ -27,14 +28,12 @@ APPENDED: dict[Size, int] = {"quick": 512, "full": 4_096}
 """Entries that are appended singly, which can take a millisecond each."""
 LISTS: dict[Size, int] = {"quick": 4, "full": 50}
 """Class lists that are appended one after the other."""
-HYPERCORE = NodePeer("hypercore.js", ("hypercore@11.37.1", "fs-native-extensions@1.5.1"))
-"""The newest fs-native-extensions (1.6.0) crashes Node 20."""
-SSB = NodePeer(
-    "ssb-db2.js",
-    ("ssb-db2@8", "ssb-ebt@9", "ssb-validate@4", "secret-stack@6", "ssb-caps@1", "ssb-keys@8", "bipf@1"),
-)
 REPLICATE_GOAL = 2.5
-SERVER_TABLES = {"servers": servers.works, "confirming": confirming.works}
+SERVER_TABLES: dict[str, Callable[[Path, Size], Iterator[Measurement]]] = {
+    "peer_aims": aims.works,
+    "servers": lambda scratch, size: servers.works(scratch, size, APPENDED[size], LISTS[size]),
+    "confirming": lambda scratch, size: confirming.works(scratch, size, APPENDED[size], LISTS[size]),
+}
 
 Peer = tuple[str, Callable[[], float]]
 """The name of a program, and the function that measures it."""
@@ -52,9 +51,12 @@ def main(words: list[str]) -> None:
     for name in [options.only] if options.only else SERVER_TABLES:
         with (
             scratch_folder(options.scratch) as scratch,
-            closing(SERVER_TABLES[name](Path(scratch), size, APPENDED[size], LISTS[size])) as works,
+            closing(SERVER_TABLES[name](Path(scratch), size)) as works,
         ):
-            report.publish(name, report.measure_aloud(works, size), is_kept=size == "full")
+            try:
+                report.publish(name, report.measure_aloud(works, size), is_kept=size == "full")
+            except LeftOut as error:
+                report.say(f"{name}: left out: {error}")
     if options.only:
         return
     results: list[Result] = []
@@ -94,11 +96,11 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]
     school = stack.enter_context(appending.serving(scratch / "appending"))
     for peer in here:
         yield _beside("append", partial(school.append, few), peer.append(few))
-    lists = LISTS[size]
-    length = appending.LIST_RECORDS
-    for peer in here:
+    if SSB in here:  # `aims` has this line for hypercore
+        lists = LISTS[size]
+        length = appending.LIST_RECORDS
         name = f"store class lists of {length} records durably"
-        line = _beside(name, partial(school.append_lists, lists), peer.append_lists(lists, length))
+        line = _beside(name, partial(school.append_lists, lists), SSB.append_lists(lists, length))
         yield replace(line, unit="records/s")
 
 

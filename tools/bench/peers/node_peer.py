@@ -97,3 +97,20 @@ class NodePeer:
         if done.returncode:
             raise LeftOut(f"{words[:3]} ended with {done.returncode}: {done.stderr.strip()[:300]}")
         return done.stdout
+
+
+HYPERCORE = NodePeer(
+    "hypercore.js",
+    (
+        "hypercore@11.37.1",
+        "hypercore-storage@3.3.2",
+        "fs-native-extensions@1.5.1",
+        "rocksdb-native@3.18.1",
+        "sodium-native@5.1.0",
+    ),
+)
+"""Newer builds of the three native packages crash Node 20."""
+SSB = NodePeer(
+    "ssb-db2.js",
+    ("ssb-db2@8", "ssb-ebt@9", "ssb-validate@4", "secret-stack@6", "ssb-caps@1", "ssb-keys@8", "bipf@1"),
+)

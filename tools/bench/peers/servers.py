@@ -61,9 +61,9 @@ def works(scratch: Path, size: Size, singles: int, lists: int) -> Iterator[Measu
         appending.prepare(folder, size)
         with without_scrubs(folder), appending.serving(folder) as school, start(folder) as peer:
             node = node_of(school)
-            append = partial(_append, bodies=partial(school.bodies, singles), records=1, clients=CLIENTS)
+            append = partial(append_all, bodies=partial(school.bodies, singles), records=1, clients=CLIENTS)
             yield from _lines(f"single marks from {CLIENTS} clients", append, node, peer, None)
-            append = partial(_append, bodies=partial(school.lists, lists), records=LIST_RECORDS, clients=1)
+            append = partial(append_all, bodies=partial(school.lists, lists), records=LIST_RECORDS, clients=1)
             yield from _lines(f"class lists of {LIST_RECORDS} marks", append, node, peer, peer.list_goal)
 
 
@@ -84,7 +84,7 @@ def _lines(
     )
 
 
-def _append(
+def append_all(
     server: Server, bodies: Callable[[], list[bytes]], records: int, clients: int
 ) -> dict[str, float]:
     """Post new submissions; return the records a second, and the server's microseconds for a record."""
@@ -128,7 +128,7 @@ def etcd_members(folder: Path, count: int) -> Iterator[Server]:
             )
             pids[port] = stack.enter_context(listening(port, "etcd", *options))
         server = Server(name="etcd", port=ports[0], pids=[], request=_etcd_request, list_goal=ETCD_GOAL)
-        _append(server, lambda: [b"waits for the election"], records=1, clients=1)
+        append_all(server, lambda: [b"waits for the election"], records=1, clients=1)
         leader = next(filter(_is_etcd_leader, pids))
         yield replace(server, port=leader, pids=[pids.pop(leader), *pids.values()])
 
