@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from pledger.base.files import disk_errors, is_file, make_folder, replace_files, sync_folders
+from pledger.base.files import disk_errors, is_file, is_present, make_folder, replace_files, sync_folders
 
 BANNED_DIRECTORY = "banned"
 
@@ -22,6 +22,13 @@ def ban_keys(directory: Path, keys: Iterable[bytes]) -> None:
     make_folder(folder)
     sync_folders([folder])
     replace_files({folder / key.hex(): b"" for key in keys})
+
+
+def has_bans(directory: Path) -> bool:
+    """Return whether any key may be banned. Most agencies never ban a key."""
+    folder = directory / BANNED_DIRECTORY
+    with disk_errors(folder):
+        return is_present(folder)
 
 
 def is_banned(directory: Path, key: bytes) -> bool:
