@@ -382,6 +382,22 @@ def test_a_connection_that_arrives_while_the_server_stops_is_closed(turns: int) 
             assert client.recv(1) == b""
 
 
+def test_a_target_that_is_no_path_reaches_no_route(port: int) -> None:
+    assert ask(port, "OPTIONS * HTTP/1.1\nHost: x\n\n").startswith(b"HTTP/1.1 404")
+
+
+def test_a_body_that_has_arrived_whole_counts_until_it_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(server, "BODIES_BYTES_MAX", 1_500)
+    room = server.BodyReader()
+    first = server.BodySender(name="192.0.2.1")
+    second = server.BodySender(name="192.0.2.2")
+    room.take(bytes(1_000), first)
+    with pytest.raises(server.UnreadBody, match="busy"):
+        room.take(bytes(1_000), second)
+    room.release(first, 1_000)
+    assert room.take(bytes(1_000), second) == bytes(1_000)
+
+
 def test_an_unknown_expectation_is_ignored(port: int) -> None:
     head = "POST /a HTTP/1.1\nHost: x\nConnection: close\nContent-Length: 1\nExpect: {}\n\n"
     assert ask(port, head.format("100-continue"), b"b").startswith(

@@ -48,9 +48,6 @@ class Calls:
     hashed: list[bytes] = field(default_factory=list)
     """The inputs of SHA-256."""
 
-    def __len__(self) -> int:
-        return len(self.functions) + len(self.hashed)
-
     def repeat_s(self) -> float:
         """Repeat the calls, and return their processor time."""
         sha256 = hashlib.sha256
