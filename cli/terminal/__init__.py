@@ -1,1 +1,1 @@
-"""Output, questions and options that all commands share."""
+"""Output, the status line, questions and options that all commands share."""
