@@ -283,9 +283,14 @@ class OfficeClient:
 
         ``typed`` has values by the names of fields: a text, a list of them, or None for what is unticked.
         """
+        return self.press_in(self._form_of(button), button, files, **typed)
+
+    def press_in(
+        self, form: PageForm, button: str, files: Mapping[str, tuple[str, bytes]] | None, /, **typed: Any
+    ) -> str:
+        """Like `press`, for a button of this form."""
         typed, files = {**self._typed, **typed}, {**self._chosen, **(files or {})}
         self._typed, self._chosen = {}, {}
-        form = self._form_of(button)
         assert {*typed, *files} <= form.names, f"the form has {sorted(form.names)}"
         _, name, value = next(known for known in form.buttons if button in (known[0], known[2]))
         fields = [field for field in form.fields if field[0] not in typed] + ([(name, value)] if name else [])

@@ -8,7 +8,6 @@ Libraries that only the earlier revision needs are installed into a temporary fo
 from __future__ import annotations
 
 import argparse
-import compileall
 import json
 import subprocess
 import sys
@@ -24,7 +23,7 @@ from tests import clock
 from tests.support.agencies import REPOSITORY
 from tools.bench import report, starting
 from tools.bench.__main__ import PARTS
-from tools.bench.measuring import Measurement, Size, scratch_folder
+from tools.bench.measuring import Measurement, Size, compile_packages, scratch_folder
 from tools.bench.revisions import TODAY, Side, check_out
 from tools.bench.scrubs import without_scrubs
 
@@ -117,8 +116,7 @@ def main() -> None:
         scratch = Path(folder)
         earlier = check_out(options.revision, scratch)
         for side in (earlier, TODAY):
-            for package in ("ledger", "pledger", "node", "cli"):
-                compileall.compile_dir(side.tree / package, quiet=1)
+            compile_packages(side.tree)
         if options.only:
             works = _lines_of_part(earlier, options.only, scratch, size)
         else:

@@ -176,10 +176,10 @@ def peak_mb(pid: int) -> float:
     return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM:")) / 1024
 
 
-def compile_packages() -> None:
+def compile_packages(tree: Path = REPOSITORY) -> None:
     """Write the program's bytecode, which an installed program has too."""
     for package in ("ledger", "pledger", "node", "cli"):
-        compileall.compile_dir(REPOSITORY / package, quiet=1)
+        compileall.compile_dir(tree / package, quiet=1)
 
 
 def scratch_folder(parent: Path | None) -> tempfile.TemporaryDirectory[str]:

@@ -37,11 +37,21 @@ def table(results: Sequence[Result]) -> str:
     rows = [HEAD, *map(_row, results)]
     columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
     head, *body = zip(*columns, strict=True)
+    return markdown(head, body)
+
+
+def markdown(head: Sequence[str], body: Iterable[Sequence[str]]) -> str:
+    """Return a Markdown table. All columns but the first are aligned to the right."""
     return "\n".join(map(_line, [head, ("---", *["---:"] * (len(head) - 1)), *body]))
 
 
 def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
     """Print and return the table with its caption. With ``is_kept``, write it into PERFORMANCE.md too."""
+    return publish_text(marker, table(results), is_kept=is_kept)
+
+
+def publish_text(marker: str, body: str, *, is_kept: bool) -> str:
+    """Like `publish`, for a table that is formatted already."""
     revision = subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=REPOSITORY, text=True)
     with clock.real():
         today = datetime.date.today()
@@ -49,7 +59,7 @@ def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
         f"Measured on {today} at revision {revision.strip()}, "
         f"with {CORES} cores and Python {platform.python_version()}."
     )
-    text = f"{caption}\n\n{table(results)}"
+    text = f"{caption}\n\n{body}"
     sys.stdout.write(f"{text}\n")
     if is_kept:
         write_into("PERFORMANCE", marker, text)
@@ -78,20 +88,20 @@ def _row(result: Result) -> tuple[str, ...]:
     checks = ""
     median = statistics.median(result.ours)
     goals = list[str]()
-    shown = "{:.2f}".format if result.reference else _figure
+    shown = "{:.2f}".format if result.reference else figure
     if result.reference:
-        reference = f"{_figure(statistics.median(result.reference))} ({work.reference_name})"
+        reference = f"{figure(statistics.median(result.reference))} ({work.reference_name})"
         ratio = shown(result.value)
     if work.figure_goal is not None and work.has_goal_in_checks:
         cost = work.in_checks(median, statistics.median(result.checks_s))
-        checks = _figure(cost)
+        checks = figure(cost)
         unit = "checks a second" if work.unit in SHARES else "checks"
         goals.append(_verdict(cost, work.in_checks(work.figure_goal, CHECK_S), unit, work))
     elif work.figure_goal is not None:
         goals.append(_verdict(median, work.figure_goal, work.unit, work))
     if work.goal is not None and result.reference:
         goals.append(_verdict(result.value, work.goal, "times", work))
-    ours = f"{_figure(median)} {work.unit}"
+    ours = f"{figure(median)} {work.unit}"
     spread = " to ".join(map(shown, result.spread)) if len(result.ours) > 1 else ""
     load = "" if work.unit in UNTIMED or result.load is None else f"{result.load:.2f}"
     return work.name, ours, reference, ratio, spread, checks, "; ".join(goals), load
@@ -106,5 +116,6 @@ def _line(cells: Sequence[str]) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def _figure(number: float) -> str:
+def figure(number: float) -> str:
+    """Format a number with three significant digits, or as a whole number."""
     return f"{number:,.0f}" if number >= 100 else f"{number:.3g}"
