@@ -51,12 +51,14 @@ def main() -> int:
     compile_packages()
     with scratch_folder(options.scratch) as folder, ExitStack() as stack:
         scratch = Path(folder)
-        results = [] if options.only else _measure_beside_peers(scratch / "peers", size)
         schools = [
             School(TODAY, scratch / str(count), Roll(count, options.seed), stack) for count in PUPILS[size]
         ]
+        results = list[Result]()
         if not options.only:
-            results[:0] = _measure_beside_release(schools, scratch, options.seed, size)
+            results += _measure_beside_release(scratch, options.seed, size)
+            results += report.measure_aloud(aims.of_growth(schools[0], schools[-1], size), size)
+            results += _measure_beside_peers(scratch / "peers", size)
         timings, failed = _time_all(chosen, schools, size)
     if results:
         report.publish("aims", results, is_kept=is_kept)
@@ -70,12 +72,14 @@ def _measure_beside_peers(folder: Path, size: Size) -> list[Result]:
         return report.measure_aloud(works, size)
 
 
-def _measure_beside_release(schools: Sequence[School], scratch: Path, seed: int, size: Size) -> list[Result]:
+def _measure_beside_release(scratch: Path, seed: int, size: Size) -> list[Result]:
     release = check_out(COMMITS[aims.RELEASE], scratch)
     compile_packages(release.tree)
     with ExitStack() as stack:
-        earlier = School(release, scratch / "release", Roll(PUPILS[size][0], seed), stack)
-        return report.measure_aloud(aims.works(earlier, schools[0], schools[-1], size), size)
+        today, earlier = (
+            School(side, scratch / side.name, Roll(PUPILS[size][0], seed), stack) for side in (TODAY, release)
+        )
+        return report.measure_aloud(aims.beside_release(today, earlier, size), size)
 
 
 def _time_all(

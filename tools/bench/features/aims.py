@@ -19,7 +19,7 @@ COMMAND_GOAL = 0.5
 """Goals for an append, as multiples of the time in `RELEASE`."""
 GROWTH_GOAL = 1.5
 ROUND_TRIP_S = 0.04
-CALLS: dict[Size, int] = {"quick": 1, "full": 8}
+CALLS: dict[Size, int] = {"quick": 1, "full": 6}
 """Calls of the Python API in a round. A single call has too little processor time to compare."""
 
 _PROGRAM = attrgetter("program_s")
@@ -27,20 +27,22 @@ _WITH_NODE = attrgetter("processor_s")
 _CLOCK = attrgetter("clock_s")
 
 
-def works(earlier: School, usual: School, large: School, size: Size) -> Iterator[Measurement]:
-    """Yield the lines. ``earlier`` is the usual school in `RELEASE`, with its own node."""
-    beside_release = partial(_line, size, ours=usual, reference=earlier, reference_name=RELEASE)
-    yield beside_release(calls.APPEND, "the program's processor time", _PROGRAM, CALL_GOAL)
-    yield beside_release(commands.APPEND, "by the clock", _CLOCK, COMMAND_GOAL)
-    earlier.round_trip_s = usual.round_trip_s = ROUND_TRIP_S
+def beside_release(today: School, earlier: School, size: Size) -> Iterator[Measurement]:
+    """Yield the lines for an append. ``earlier`` is the same school in `RELEASE`, with its own node."""
+    line = partial(_line, size, ours=today, reference=earlier, reference_name=RELEASE)
+    yield line(calls.APPEND, "the program's processor time", _PROGRAM, CALL_GOAL)
+    yield line(commands.APPEND, "by the clock", _CLOCK, COMMAND_GOAL)
+    today.round_trip_s = ROUND_TRIP_S
+    earlier.round_trip_s = ROUND_TRIP_S
     for feature in (calls.APPEND, commands.APPEND):
-        yield beside_release(
-            feature, f"by the clock, {1000 * ROUND_TRIP_S:.0f} ms of round trip", _CLOCK, None
-        )
-    earlier.round_trip_s = usual.round_trip_s = 0
-    beside_usual = partial(_line, size, ours=large, reference=usual, reference_name="usual school")
+        yield line(feature, f"by the clock, {1000 * ROUND_TRIP_S:.0f} ms of round trip", _CLOCK, None)
+
+
+def of_growth(usual: School, large: School, size: Size) -> Iterator[Measurement]:
+    """Yield the lines for the work on a single record in the large school."""
+    line = partial(_line, size, ours=large, reference=usual, reference_name="usual school")
     for feature in (*calls.ONE_RECORD, *commands.ONE_RECORD):
-        yield beside_usual(feature, "processor time in the large school", _WITH_NODE, GROWTH_GOAL)
+        yield line(feature, "processor time in the large school", _WITH_NODE, GROWTH_GOAL)
 
 
 def _line(

@@ -128,7 +128,7 @@ FEATURES = (
     _auditor("`export`", "export -o {new}.zip", is_whole=True),
     _auditor("`watch`", "watch {new} {school.invitation}", is_whole=True),
     _auditor("`log`", "log"),
-    _auditor("`show ENTRY`, the largest", "show {largest_entry}", is_whole=True),
+    _auditor("`show ENTRY`, 3,000 to 4,096 records", "show {largest_entry}"),
     _command(
         "`workspace colleagues`, longest step of the first exchange", _exchange, is_whole=True, is_once=True
     ),
@@ -142,7 +142,5 @@ FEATURES = (
         is_whole=True,
         is_once=True,
     ),
-    _staff(
-        "`withdraw ENTRY`, the largest", f"withdraw {{largest_entry}} {_SURE}", is_whole=True, is_once=True
-    ),
+    _staff("`withdraw ENTRY`, 3,000 to 4,096 records", f"withdraw {{largest_entry}} {_SURE}", is_once=True),
 )
