@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from cli.office.pages.classes import chosen_book, class_of_year_in
-from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, classes_of, of_class
+from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, pupils_by_class
 from cli.office.pages.signing import Row, SigningTexts, doubt_text, propose, refusal_text
 from cli.office.pages.subjects import ask_about_subject
 from cli.office.parts.fields import fields_of, filled, line_about, offered_choices, typed_in
@@ -295,10 +295,9 @@ def _achievement_page(
         faults=faults,
         ticked=ticked,
         classes=[
-            (school_class.name, class_address(school_class), pupils)
-            for school_class in classes_of(view.register)
+            (school_class.name, class_address(school_class), [pupil for pupil in pupils if pupil.is_here])
+            for school_class, pupils in pupils_by_class(view.register).items()
             if view.offers.may_write(kind, school_class.school)
-            for pupils in [[pupil for pupil in of_class(view.register, school_class) if pupil.is_here]]
         ],
         status=422 if faults or of_fields else 200,
     )

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any
 
-from cli.office.pages.pupils import class_in, of_class, pupil_in, pupil_page, rows_about
+from cli.office.pages.pupils import class_in, pupil_in, pupil_page, pupils_by_class, rows_about
 from cli.office.parts.printouts import PrintedSheet, slip_sheet, wish_sheet
 from cli.office.web.render import day
 from cli.office.web.responses import Answer, GoTo, Message, Page, PageRequest, in_address, page, path_of
@@ -61,7 +61,7 @@ class PrintJob:
 def make_for_class(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
     """Make printable access slips for the families in a class that have none."""
     session = yield say("Making slips")
-    here = [pupil for pupil in of_class(session.register, school_class) if pupil.is_here]
+    here = [pupil for pupil in pupils_by_class(session.register).get(school_class, ()) if pupil.is_here]
     missing = without_slip(session.store, here, session.now().date())
     back = f"class/{request.text('class')}"
     title = say("Slips: {name}", school_class.name) if school_class.name else say("Slips for families")

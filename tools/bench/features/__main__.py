@@ -51,14 +51,15 @@ def main() -> int:
     compile_packages()
     with scratch_folder(options.scratch) as folder, ExitStack() as stack:
         scratch = Path(folder)
+        results = list[Result]()
+        if not options.only:
+            results += _measure_beside_peers(scratch / "peers", size)
+            results += _measure_beside_release(scratch, options.seed, size)
         schools = [
             School(TODAY, scratch / str(count), Roll(count, options.seed), stack) for count in PUPILS[size]
         ]
-        results = list[Result]()
         if not options.only:
-            results += _measure_beside_release(scratch, options.seed, size)
             results += report.measure_aloud(aims.of_growth(schools[0], schools[-1], size), size)
-            results += _measure_beside_peers(scratch / "peers", size)
         timings, failed = _time_all(chosen, schools, size)
     if results:
         report.publish("aims", results, is_kept=is_kept)

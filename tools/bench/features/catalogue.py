@@ -1,7 +1,7 @@
 """Lists all features in the order in which they run, and says why the others are not timed.
 
 A later feature finds what the earlier ones have left. The office opens only after the commands, because it
-would react to each of them. Families come last, because they hide and erase records.
+would react to each of them. Families come after both, because they hide and erase records.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from tools.bench.features import calls, commands, family, pages
 from tools.bench.features.feature import Interface
 
-FEATURES = (*calls.FEATURES, *commands.FEATURES, *pages.FEATURES, *family.FEATURES)
+FEATURES = (*calls.FEATURES, *commands.FEATURES, *pages.FEATURES, *family.FEATURES, pages.FETCH)
 
 _BEFORE = "It runs before the school has any pupil."
 _NO_RECORDS = "It handles keys, settings or rosters, and reads no record."

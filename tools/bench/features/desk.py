@@ -36,14 +36,17 @@ class Desk(OfficeClient):
         self.pid = pid
         self.answers = list[tuple[float, str]]()
         """The time and the path of each answer. A request that was redirected has two."""
+        self._paths = dict[str, str]()
         super().__init__(address=address)
 
     def path_to(self, route: str) -> str:
-        """Open the pages that lead to a route, and return the path of the first link to it."""
+        """Return the path of the first link to a route. To find the link, other pages may be opened."""
         if "{" not in route:
             return route
-        self.open(LINKED_FROM.get(route, "pupils/{pupil}"))
-        return self.links_to(route)[0]
+        if route not in self._paths or route.startswith("signed/"):  # the first list is always the newest
+            self.open(LINKED_FROM.get(route, "pupils/{pupil}"))
+            self._paths[route] = self.links_to(route)[0]
+        return self._paths[route]
 
     def links_to(self, route: str) -> list[str]:
         """Return the paths of the open page's links to a route."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import statistics
+import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum
@@ -12,8 +13,8 @@ from tools.bench.features.school import School
 from tools.bench.features.waits import Wait
 
 ROUNDS_MAX = 5
-ENOUGH_S = 2.0
-"""No further round begins once a feature's rounds have taken so many seconds."""
+ENOUGH_S = 1.0
+"""No further round begins once a feature's rounds, with their preparation, have taken so many seconds."""
 
 
 class Interface(Enum):
@@ -86,9 +87,10 @@ class Timing:
 def time_feature(feature: Feature, schools: Sequence[School], rounds_max: int) -> Timing:
     """Use a feature in the schools in turns. The usual school is the first, and the large one the last."""
     rounds = list[list[Wait]]()
+    end_s = time.monotonic() + ENOUGH_S
     for _ in range(1 if feature.is_once else rounds_max):
         rounds.append([feature.use(school) for school in schools])
-        if sum(wait.clock_s for waits in rounds for wait in waits) > ENOUGH_S:
+        if time.monotonic() > end_s:
             break
     return Timing(
         feature=feature, usual=[waits[0] for waits in rounds], large=[waits[-1] for waits in rounds]

@@ -83,10 +83,14 @@ def _use(task: Task, routes: tuple[str, ...], school: School) -> Wait:
     return wait
 
 
+def _feature(name: str, routes: tuple[str, ...], task: Task, **traits: Unpack[Traits]) -> Feature:
+    use = partial(_use, task, routes)
+    return Feature(interface=Interface.OFFICE, name=name, covers=routes, use=use, **traits)
+
+
 def _task(name: str, *routes: str, **traits: Unpack[Traits]) -> Callable[[Task], Task]:
     def register(task: Task) -> Task:
-        use = partial(_use, task, routes)
-        FEATURES.append(Feature(interface=Interface.OFFICE, name=name, covers=routes, use=use, **traits))
+        FEATURES.append(_feature(name, routes, task, **traits))
         return task
 
     return register
@@ -109,7 +113,7 @@ def _button(name: str, page: str, route: str, button: str = "", **traits: Unpack
     _task(name, route, **traits)(partial(_press, page, route, button))
 
 
-def open_pupil(desk: Desk, pupil: Child) -> None:
+def _open_pupil(desk: Desk, pupil: Child) -> None:
     """Search for a pupil, and open the pupil's page."""
     desk.open("settings")
     desk.send("pupils", typed=pupil.name)
@@ -119,7 +123,7 @@ def open_pupil(desk: Desk, pupil: Child) -> None:
 
 def _at_pupil(school: School, route: str = "") -> Desk:
     """Open the next pupil's page, and follow its link to ``route``."""
-    open_pupil(school.desk, next(school.pupils))
+    _open_pupil(school.desk, next(school.pupils))
     if route:
         school.desk.get(school.desk.links_to(route)[0])
     return school.desk
@@ -129,7 +133,7 @@ def _at_guest(school: School, route: str = "") -> Desk:
     """Like `_at_pupil`, for a new pupil whom no other feature needs."""
     guest = school.roll.newcomer()
     school.evaluate(enrolment([guest]))
-    open_pupil(school.desk, guest)
+    _open_pupil(school.desk, guest)
     if route:
         school.desk.get(school.desk.links_to(route)[0])
     return school.desk
@@ -149,8 +153,15 @@ _button("download a pupil's records", "pupils/{pupil}", "pupils/{pupil}/download
 _button("download a class's records", "class/{class}", "class/{class}/{year}/download", "all")
 _button("download the school's records", "signed", "downloads/school", "all", is_whole=True)
 _button("show what a family asked for", "pupils/{pupil}/paper", "pupils/{pupil}/asked")
-_button("fetch missing records", "backup", "backup/fetch", is_whole=True)
 _button("choose the backup folder", "backup", "backup/folder/{then}", is_whole=True)
+
+FETCH = _feature(
+    "begin to fetch missing records",
+    ("backup/fetch",),
+    partial(_press, "backup", "backup/fetch", ""),
+    is_once=True,
+)
+"""The office goes on with this in the background, which would add to the time of all later features."""
 
 
 @_task("lock and unlock", "lock", "unlock")
@@ -189,7 +200,7 @@ def _add(school: School) -> Iterator[Site]:
 @_task("record a mark", "pupils/{pupil}/new", "pupils/{pupil}/new/{kind}", "sign")
 def _record(school: School) -> Iterator[Site]:
     mark = next(school.free_marks)
-    open_pupil(school.desk, next(child for child in school.roll.pupils if child.number == mark.pupil))
+    _open_pupil(school.desk, next(child for child in school.roll.pupils if child.number == mark.pupil))
     yield school
     school.desk.send("pupils/{pupil}/new", kind="subject_result")
     school.desk.send("pupils/{pupil}/new/{kind}", **_fields(**mark.fields))
@@ -255,7 +266,7 @@ def _paper(school: School) -> Iterator[Site]:
     desk = _at_guest(school, "pupils/{pupil}/paper")
     desk.get(desk.links_to("pupils/{pupil}/paper/{wish}")[0])
     yield school
-    scan = {"form": ("form.pdf", b"%PDF-1.4 a signed form")}
+    scan = {"form": ("form.pdf", f"%PDF-1.4 the signed form {school.new_name()}".encode())}
     desk.send("pupils/{pupil}/paper/{wish}", "", scan, signed_on=TODAY, scope="showing")
     desk.send("sign")
 
@@ -282,7 +293,7 @@ def _type_marks(school: School) -> Iterator[Site]:
 @_task("open a gap in a class's marks", _GAP)
 def _gap(school: School) -> Iterator[Site]:
     pupil = school.roll.pupils[0]
-    school.evaluate(f"school.append({facts([Mark(pupil.number, 't1', 'Drama', '5')], 'subject.new')})")
+    school.evaluate(f"school.append({facts([Mark(pupil.number, 't1', 'Dance', '5')], 'subject.new')})")
     school.desk.open("class/{class}")
     path = school.desk.links_to(_GAP)[0]
     yield school
