@@ -67,6 +67,8 @@ class ParsedPage(HTMLParser):
         self.lines, self.forms, self.links = [""], list[PageForm](), dict[str, str]()
         self._open: list[tuple[str, Mapping[str, str]]] = []
         self._select, self._text = "", ""
+        self._first_of_name = 0
+        """No earlier field of the form has the current name. A school's form can have 10,000 fields."""
         self.labels, self._by_id = dict[str, PageField](), dict[str, PageField]()
         self._labelled, self._last = dict[str, str](), PageField("", "")
         self._headings, self._below = dict[str, str](), dict[str, PageField]()
@@ -86,6 +88,7 @@ class ParsedPage(HTMLParser):
             self.forms.append(PageForm(about["action"]))
         elif name and self.forms:
             form = self.forms[-1]
+            self._first_of_name = 0 if name in form.names else len(form.fields)
             form.names.add(name)
             is_choice = about.get("type") in ("checkbox", "radio")
             if tag == "input" and about.get("type") != "file" and (not is_choice or "checked" in about):
@@ -100,10 +103,11 @@ class ParsedPage(HTMLParser):
         if tag in ("label", "option", "th"):
             self._text = ""
         if tag == "option" and self._select:
-            form = self.forms[-1]
-            if "selected" in about or self._select not in dict(form.fields):
-                form.fields = [field for field in form.fields if field[0] != self._select]
-                form.fields.append((self._select, about.get("value", "")))
+            fields = self.forms[-1].fields
+            latest = fields[self._first_of_name :]
+            if "selected" in about or self._select not in dict(latest):
+                fields[self._first_of_name :] = [field for field in latest if field[0] != self._select]
+                fields.append((self._select, about.get("value", "")))
 
     def handle_endtag(self, tag: str) -> None:
         while self._open:

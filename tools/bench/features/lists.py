@@ -24,18 +24,7 @@ SUBJECTS = (
     "Music",
     "Spanish",
 )
-OTHER_SUBJECTS = (
-    "Art and Design",
-    "Business",
-    "Computer Science",
-    "Drama",
-    "Economics",
-    "German",
-    "Latin",
-    "Psychology",
-    "Sociology",
-    "Statistics",
-)
+OTHER_SUBJECTS = ("Drama", "Economics", "German", "Latin")
 LEVELS = (7, 8, 9, 10, 11)
 NEW_CLASS = "11Z"
 """The class of all who are enrolled later, and so have no marks."""

@@ -22,7 +22,7 @@ from tools.bench.features.lists import FIRST_DAY, NEW_VALUE, OTHER_SUBJECTS, SUB
 from tools.bench.features.school import School, enrolment, facts
 from tools.bench.features.site import Site
 from tools.bench.features.waits import Failed, Wait
-from tools.bench.school_years import YEAR
+from tools.bench.school_years import CLASS_SIZE, YEAR
 
 Task: TypeAlias = Callable[[School], Iterator[Site]]
 
@@ -308,7 +308,7 @@ def _award(school: School) -> Iterator[Site]:
     desk.send("achievement/{class}", kind="school_award")
     everybody = [field.value for field in desk.page.labels.values() if field.name == "chosen"]
     title = school.roll.newcomer().surname
-    desk.send("achievement/{class}/{kind}", chosen=everybody, **_fields(title=title, date=TODAY))
+    desk.send("achievement/{class}/{kind}", chosen=everybody[:CLASS_SIZE], **_fields(title=title, date=TODAY))
     desk.send("sign")
 
 
@@ -341,7 +341,7 @@ def _read_marks(desk: Desk, name: str, marks: Iterable[Mark]) -> None:
         desk.send("import/sheet", "accept", kind="subject_result")
 
 
-@_task("import a mark of everybody in each subject", "import", "import/sheet", is_whole=True, is_once=True)
+@_task("import everybody's marks in four subjects", "import", "import/sheet", is_whole=True, is_once=True)
 def _import(school: School) -> Iterator[Site]:
     school.desk.open("import")
     yield school
