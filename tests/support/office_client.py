@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from html.parser import HTMLParser
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 from urllib.parse import urljoin
 
 import aiohttp
@@ -203,7 +203,7 @@ class OfficeClient:
         patience = aiohttp.ClientTimeout(total=DEADLINE_S)
         return aiohttp.ClientSession(cookie_jar=jar, timeout=patience, headers={"Accept-Language": language})
 
-    def __enter__(self) -> OfficeClient:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

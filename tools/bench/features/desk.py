@@ -74,7 +74,7 @@ class Desk(OfficeClient):
         text, _, value = forms[0].buttons[0]
         self.press_in(forms[0], button or value or text, files, **typed)
 
-    async def _ask(self, method: str, url: str, *form: Any) -> bool:  # type: ignore[override]
+    async def _ask(self, method: str, url: str, *form: Any) -> bool:
         is_page = await super()._ask(method, url, *form)
         self.answers += [(time.monotonic(), asked.split("/", 4)[-1]) for asked in (url, self.url)]
         refusals = _REFUSAL.findall(self.html) if is_page else []

@@ -36,7 +36,7 @@ class Family:
     def __init__(self, school: School) -> None:
         self._url = school.url
         self.seed = next(_slips(school))
-        self.printed = slip_key(self.seed)
+        self.printed: SigningKey = slip_key(self.seed)
         self._own = SigningKey(os.urandom(32))
 
     def send(self, action: str, request: Request) -> dict[str, Any]:
