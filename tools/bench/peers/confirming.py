@@ -6,16 +6,13 @@ partners also copy and cosign the log. A second ledger reaches its partners over
 
 from __future__ import annotations
 
-import asyncio
-import threading
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from tests.support.agencies import Nodes, found_agencies, wait_for
-from tests.support.ports import free_ports
 from tests.support.rest import at_rest
 from tools.bench import appending
 from tools.bench.appending import CLIENTS, LIST_RECORDS, BusySchool
@@ -23,6 +20,7 @@ from tools.bench.importing import AGENCIES
 from tools.bench.measuring import Measurement, SharedRounds, Size, processor_s
 from tools.bench.peers.servers import Server, etcd_members, node_of
 from tools.bench.scrubs import put_off_scrubs
+from tools.bench.slow_line import slow_lines
 
 COST_MAX = 1.3
 """Goal for the node's processor time, as a multiple of a lone node's."""
@@ -121,7 +119,7 @@ def _with_partners(folder: Path, round_trip_s: float) -> Iterator[tuple[BusyScho
     delay_s = 0.0  # a slow line could not confirm the enrolments in time
     with ExitStack() as stack:
         if round_trip_s:
-            ports = stack.enter_context(_slow_lines([partner.port for partner in partners], lambda: delay_s))
+            ports = stack.enter_context(slow_lines([partner.port for partner in partners], lambda: delay_s))
             urls = (f"http://127.0.0.1:{port}" for port in ports)
             owner.set_peers(**{partner.name: url for partner, url in zip(partners, urls, strict=True)})
         stack.callback(nodes.end)
@@ -134,34 +132,3 @@ def _with_partners(folder: Path, round_trip_s: float) -> Iterator[tuple[BusyScho
         school.prepare()
         delay_s = round_trip_s / 2
         yield school, replace(node_of(school), pids=pids)
-
-
-@contextmanager
-def _slow_lines(targets: Sequence[int], delay_s: Callable[[], float]) -> Iterator[list[int]]:
-    """Yield a port for each target that passes all bytes on, in both directions, after ``delay_s()``."""
-    loop = asyncio.new_event_loop()
-
-    async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with suppress(OSError):
-            while data := await reader.read(1 << 20):
-                loop.call_later(delay_s(), writer.write, data)
-        loop.call_later(delay_s(), writer.close)
-
-    async def connect(target: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        try:
-            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", target)
-        except OSError:  # the partner has not started yet
-            writer.close()
-        else:
-            await asyncio.gather(carry(reader, far_writer), carry(far_reader, writer))
-
-    ports = free_ports(len(targets))
-    for port, target in zip(ports, targets, strict=True):
-        loop.run_until_complete(asyncio.start_server(partial(connect, target), "127.0.0.1", port))
-    thread = threading.Thread(target=loop.run_forever)
-    thread.start()
-    try:
-        yield list(ports)
-    finally:
-        loop.call_soon_threadsafe(loop.stop)
-        thread.join()
