@@ -1,9 +1,8 @@
 """Compares pledger with other programs: ``python -m tools.bench.peers [--only TABLE] [--quick]``.
 
-The first table has the `aims`, the second durable servers (`servers`), and the third replicated ones
-(`confirming`). The last has hypercore, ssb-db2, git and SQLite. npm installs the first two of these into a
-temporary folder; if that fails, they are named and left out. A run at full size writes its tables into
-docs/reference/PERFORMANCE.md.
+The first table has durable servers (`servers`), and the second replicated ones (`confirming`). The third has
+hypercore, ssb-db2, git and SQLite. npm installs the first two of these into a temporary folder; if that
+fails, they are named and left out. A run at full size writes its tables into docs/reference/PERFORMANCE.md.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from pathlib import Path
 from tests import clock
 from tools.bench import appending, big_tree, replicating, report, verifying
 from tools.bench.measuring import Measurement, Result, Size, scratch_folder
-from tools.bench.peers import aims, confirming, git, rows, servers
+from tools.bench.peers import confirming, git, rows, servers
 from tools.bench.peers.node_peer import HYPERCORE, SSB, LeftOut, NodePeer
 from tools.bench.scrubs import without_scrubs
 
@@ -29,11 +28,7 @@ APPENDED: dict[Size, int] = {"quick": 512, "full": 4_096}
 LISTS: dict[Size, int] = {"quick": 4, "full": 50}
 """Class lists that are appended one after the other."""
 REPLICATE_GOAL = 2.5
-SERVER_TABLES: dict[str, Callable[[Path, Size], Iterator[Measurement]]] = {
-    "peer_aims": aims.works,
-    "servers": lambda scratch, size: servers.works(scratch, size, APPENDED[size], LISTS[size]),
-    "confirming": lambda scratch, size: confirming.works(scratch, size, APPENDED[size], LISTS[size]),
-}
+SERVER_TABLES = {"servers": servers.works, "confirming": confirming.works}
 
 Peer = tuple[str, Callable[[], float]]
 """The name of a program, and the function that measures it."""
@@ -51,12 +46,9 @@ def main(words: list[str]) -> None:
     for name in [options.only] if options.only else SERVER_TABLES:
         with (
             scratch_folder(options.scratch) as scratch,
-            closing(SERVER_TABLES[name](Path(scratch), size)) as works,
+            closing(SERVER_TABLES[name](Path(scratch), size, APPENDED[size], LISTS[size])) as works,
         ):
-            try:
-                report.publish(name, report.measure_aloud(works, size), is_kept=size == "full")
-            except LeftOut as error:
-                report.say(f"{name}: left out: {error}")
+            report.publish(name, report.measure_aloud(works, size), is_kept=size == "full")
     if options.only:
         return
     results: list[Result] = []
@@ -96,7 +88,7 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]
     school = stack.enter_context(appending.serving(scratch / "appending"))
     for peer in here:
         yield _beside("append", partial(school.append, few), peer.append(few))
-    if SSB in here:  # `aims` has this line for hypercore
+    if SSB in here:  # `tools.bench.features` has this line for hypercore
         lists = LISTS[size]
         length = appending.LIST_RECORDS
         name = f"store class lists of {length} records durably"
