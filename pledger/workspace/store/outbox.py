@@ -206,7 +206,10 @@ _NAMED = (
     f"UNION SELECT id FROM search_tags CROSS JOIN entries ON entry = key WHERE tag {AMONG})"
 )
 """Takes the beginnings of entry ids, and search tags. Both are found by an index."""
-_INSERT = "INSERT INTO entries VALUES (NULL, :box, :id, :stage, :number, :records, :erased, :sealed)"
+_INSERT = (
+    "INSERT INTO entries (box, id, stage, number, records, erased, sealed) "
+    "VALUES (:box, :id, :stage, :number, :records, :erased, :sealed)"
+)
 _UPDATE = (
     "UPDATE entries SET (stage, number, records, erased, sealed) = "
     "(:stage, :number, :records, :erased, :sealed) WHERE key = :key"
