@@ -65,7 +65,8 @@ def registrars(count: int) -> list[str]:
 
 
 def addresses(count: int, length: int = 1) -> list[str]:
-    return [f"--url=http://{'a' * length}{number}.invalid" for number in range(count)]
+    host = ("a" * 49 + ".") * (length // 50) + "a" * (length % 50)  # a part of a name has 63 letters at most
+    return [f"--url=http://{host}{number}.invalid" for number in range(count)]
 
 
 def test_an_era_that_nobody_would_copy_is_refused_until_a_vote_makes_room(
