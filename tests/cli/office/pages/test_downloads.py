@@ -12,7 +12,7 @@ import pytest
 
 from pledger.i18n import Language
 from pledger.workspace.store.download_notes import read_downloads
-from tests.support.clerks import AS_MARKS, RESULTS, Clerk, colleague_of, live_records
+from tests.support.clerks import AS_MARKS, RESULTS, Clerk, colleague_of, exchange, live_records
 from tests.support.downloads import rows_of
 from tests.support.lying_node import lying_node
 from tests.support.office_client import OfficeClient, unlocked_office
@@ -45,6 +45,19 @@ def test_each_page_saves_its_records(clerk: Clerk) -> None:
         assert openpyxl.load_workbook(io.BytesIO(saved(office, "all")))["Marks"].max_row == 3
         open_class(office)
         assert "No marks are recorded" in office.press("marks"), "the marks are from an earlier school year"
+
+
+def test_a_download_says_that_it_lacks_a_colleagues_correction(clerk: Clerk) -> None:
+    colleague = colleague_of(clerk)
+    [mark] = [one for one in live_records(colleague, "subject_result") if one.fields["value"] == "5"]
+    colleague.type("correct", mark.hash.hex(), "value=3", "--reason=entered_in_error", "--yes")
+
+    def is_lacking(pupil: str, name: str) -> bool:
+        return "Not all" in clerk.type("portfolio", pupil, "-o", clerk.folder / name).output
+
+    assert is_lacking("7a-01", "first.csv") and not is_lacking("7a-02", "other.csv")
+    exchange(colleague, clerk)
+    assert not is_lacking("7a-01", "second.csv")
 
 
 def test_a_download_brings_no_withdrawn_record_back(clerk: Clerk) -> None:
