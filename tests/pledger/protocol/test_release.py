@@ -86,7 +86,8 @@ def test_a_node_takes_nothing_from_staff_of_another_release(clerk: NewUser, vers
 def test_a_workspace_stops_at_a_node_of_another_release(clerk: NewUser) -> None:
     award = ("append", "contest_award", "title=Later", f"date={now().date()}", "--pupil", "p1")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("node.api.server.VERSION", "99.0.0")
+        for module in ("node.api.server", "node.records.actions"):
+            patch.setattr(f"{module}.VERSION", "99.0.0")
         for words in (award, ("outbox", "send"), ("portfolio", "p1"), ("join",)):
             said = clerk.say(*words, code=5)
             assert said.startswith("error: the node runs pledger 99.0.0") and said.count(UPGRADE) == 1
