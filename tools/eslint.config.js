@@ -33,7 +33,9 @@ module.exports = [
   {
     files: ["cli/office/static/*.js"],
     languageOptions: {
-      globals: fromBrowser("DOMParser addEventListener document fetch history location performance print setTimeout")
+      globals: fromBrowser(`
+        DOMParser addEventListener clearTimeout document fetch history location performance print setTimeout
+      `)
     }
   }
 ];
