@@ -144,6 +144,7 @@ class Life:
         ]
         pupil, what, about = self._choose(wishes)
         self._tell(f"the family of {pupil.name} undoes its {what} ({about})")
+        is_logged = what == "erasure" and pupil.erasures[about].asked_on < date.today()
         if what == "erasure":
             wish = pupil.erasures.pop(about).wish
         elif what == "objection":
@@ -152,6 +153,8 @@ class Life:
             wish = pupil.restriction
             pupil.restriction = None
         self._school.undo(pupil.name, wish)
+        if is_logged:  # such records are accepted again once the log has the undoing too
+            self._school.pass_hour()
 
     # A theft
 

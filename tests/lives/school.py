@@ -285,6 +285,11 @@ class School:
     def wait_until_published(self) -> None:
         at_rest(self._nodes)
 
+    def pass_hour(self) -> None:
+        self.close_office()
+        self._clock.next_hour()
+        self.wait_until_published()
+
     def pass_night(self) -> None:
         self._pass_days(1)
 

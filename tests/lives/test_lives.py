@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from pledger import Rejected
 from tests.lives.life import play
 from tests.lives.observers.everybody import ways_of_staff
 from tests.lives.observers.outsider import Outsider
@@ -43,6 +44,28 @@ def test_a_colleague_s_change_counts_before_her_file_arrives(
             assert school.ask("p1", "see") == seen, "the family is told of no access"
         assert {way.attempt(record).cell for way in ways_to("show")} == {"-"}
         assert {way.attempt(record).flags for way in ways_to("tell")} == {(flag,)}
+
+
+def test_the_school_reads_that_a_clubs_record_is_disputed(tmp_path: Path) -> None:
+    with open_school("institute", tmp_path) as school:
+        school.enrol("p1")
+        record = school.record(school.new_club(), "p1", school.kind_of_clubs)
+        school.ask("p1", "dispute", record=bytes.fromhex(record.id), reason="wrong_fact")
+        flags = {one.id: one.flags for one in school.program(school.clerk).portfolio("p1")}
+        assert flags[record.id] == ["objected"]
+
+
+def test_a_record_waits_for_the_log_after_an_undone_erasure_and_says_so(tmp_path: Path) -> None:
+    with open_school("institute", tmp_path) as school:
+        school.enrol("p1")
+        school.record(school.clerk, "p1", DIPLOMA)
+        wish = school.ask_to_erase("p1", DIPLOMA)
+        school.pass_hour()
+        school.undo("p1", wish)
+        with pytest.raises(Rejected, match="has just allowed such records again"):
+            school.record(school.clerk, "p1", DIPLOMA)
+        school.pass_hour()
+        assert school.record(school.clerk, "p1", DIPLOMA)
 
 
 def test_a_link_that_a_restore_has_paused_still_tells_of_a_withdrawal(tmp_path: Path) -> None:

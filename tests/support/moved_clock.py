@@ -37,6 +37,10 @@ class MovedClock:
         if days:
             self._advance(2 * HOUR_S, days * DAY_S - 2 * HOUR_S)
 
+    def next_hour(self) -> None:
+        """Let the node write the families' requests into its log."""
+        self._advance(HOUR_S)
+
     def go_to(self, day: datetime.date) -> None:
         """Let the days pass until a later day, in UTC."""
         days = (day - datetime.datetime.fromtimestamp(time.time(), datetime.UTC).date()).days

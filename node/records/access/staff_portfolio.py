@@ -16,6 +16,7 @@ from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import Envelope
 from ledger.records.rights import is_kept_by, is_person
+from ledger.records.state import RecordState
 from ledger.schema.record_types import is_written_by_staff
 from ledger.schema.vocabulary import PURPOSES, Scope
 from node.records.access.read import ACCESS, RecordAccess
@@ -46,7 +47,9 @@ def show_portfolio(
     ):
         access.count_unknown(hour)
         return None
-    return {"records": rows_of(access, records)}
+    states = access.states(portfolio)  # the news tell a school only of objections to its own records
+    objected = sorted(record.hash for record in records if states.of(record, RecordState.OBJECTED))
+    return {"records": rows_of(access, records), "objected": objected}
 
 
 def _readable(

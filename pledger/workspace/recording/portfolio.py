@@ -73,6 +73,7 @@ class _Place(NamedTuple):
 class _PortfolioAnswer(MapForm, frozen=True):
     records: list[tuple[bytes, bytes, Hash, Hash]]
     """Owner part, shown part, id of the entry, and key of the entry's author."""
+    objected: list[Hash]
 
 
 def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
@@ -85,16 +86,18 @@ def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
     certified = {
         held.entry_id for held in session.outbox.index.records(pseudonyms) if held.state == "certified"
     }
+    history = session.history()
     found = list[tuple[Record, bytes, bytes]]()
     for pseudonym in pseudonyms:
         value = session.ask(partial(ask_staff, "portfolio", {"pseudonym": pseudonym}))
-        for owner_part, shown_part, entry_id, author in typed(_PortfolioAnswer, value, "portfolio").records:
+        answer = typed(_PortfolioAnswer, value, "portfolio")
+        history.note_flag(RecordState.OBJECTED, answer.objected)
+        for owner_part, shown_part, entry_id, author in answer.records:
             record = parse_record(owner_part, shown_part)
             if record.pseudonym != pseudonym:
                 raise VerificationError("the node answered with a different record from the requested record")
             found.append((record, entry_id, author))
-    history = session.history()
-    history.note_suspect(fetch_suspect(session, [record.hash for record, _, _ in found]))
+    history.note_flag(RecordState.SUSPECT, fetch_suspect(session, [record.hash for record, _, _ in found]))
     records = list[SignedRecord]()
     for record, entry_id, author in found:
         delivered: Delivered = "certified" if entry_id in certified else "accepted"
