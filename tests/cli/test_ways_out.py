@@ -171,6 +171,14 @@ def test_without_the_node_only_report_cards_leave_the_computer(
         assert CHESS in office.follow("Report card")
 
 
+def test_a_colleagues_entry_is_withdrawn_record_by_record(clerk: Clerk, award: str) -> None:
+    colleague = colleague_of(clerk)
+    entry = entry_of(clerk, award)
+    assert "one by one" in colleague.type("withdraw", entry, *WITHDRAW, "--yes", code=2).output
+    assert award[:16] in colleague.type("show", entry[:16]).output
+    colleague.type("withdraw", award, *WITHDRAW, "--yes")
+
+
 def test_a_revoked_computer_shows_no_records(clerk: Clerk, award: str, family: HeldSlip) -> None:
     """It would never hear of the family's request."""
     entry = entry_of(clerk, award)

@@ -111,6 +111,8 @@ class Life:
         has_records = self._choose((True, False))
         self._tell(f"the computer is restored {'with' if has_records else 'without'} its records")
         self._school.restore_computer(has_records=has_records)
+        for version in () if has_records else self._model.versions:  # a fetched entry is no own entry
+            version.record = replace(version.record, entry="")
         self._school.catch_up()
 
     # Families
@@ -154,7 +156,7 @@ class Life:
             pupil.restriction = None
         self._school.undo(pupil.name, wish)
         if is_logged:  # such records are accepted again once the log has the undoing too
-            self._school.pass_hour()
+            self._school.pass_hours()
 
     # A theft
 

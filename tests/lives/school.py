@@ -285,9 +285,9 @@ class School:
     def wait_until_published(self) -> None:
         at_rest(self._nodes)
 
-    def pass_hour(self) -> None:
+    def pass_hours(self) -> None:
         self.close_office()
-        self._clock.next_hour()
+        self._clock.log_requests()
         self.wait_until_published()
 
     def pass_night(self) -> None:

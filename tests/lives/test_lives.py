@@ -60,11 +60,11 @@ def test_a_record_waits_for_the_log_after_an_undone_erasure_and_says_so(tmp_path
         school.enrol("p1")
         school.record(school.clerk, "p1", DIPLOMA)
         wish = school.ask_to_erase("p1", DIPLOMA)
-        school.pass_hour()
+        school.pass_hours()
         school.undo("p1", wish)
         with pytest.raises(Rejected, match="has just allowed such records again"):
             school.record(school.clerk, "p1", DIPLOMA)
-        school.pass_hour()
+        school.pass_hours()
         assert school.record(school.clerk, "p1", DIPLOMA)
 
 

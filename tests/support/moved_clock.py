@@ -37,9 +37,9 @@ class MovedClock:
         if days:
             self._advance(2 * HOUR_S, days * DAY_S - 2 * HOUR_S)
 
-    def next_hour(self) -> None:
-        """Let the node write the families' requests into its log."""
-        self._advance(HOUR_S)
+    def log_requests(self) -> None:
+        """Let two hours pass: a request and its undoing enter the log one after the other."""
+        self._advance(HOUR_S, HOUR_S)
 
     def go_to(self, day: datetime.date) -> None:
         """Let the days pass until a later day, in UTC."""

@@ -32,10 +32,20 @@ class Covered(NamedTuple):
 def find_entries(session: Session, names: Sequence[str]) -> dict[str, OutboxEntry | None]:
     """Map each name to the own entry whose id starts with it, for `covered_in`; to None if no entry fits.
 
-    Raises `Usage` for an entry of corrections, whose records have to be named separately.
+    Raises `Usage` for an entry whose records have to be named separately: one of corrections, and one that
+    has come from a colleague or the node, perhaps only in part.
     """
     entries = session.outbox.about(names, with_hidden=True)
-    return {name: _entry_named(name, entries) for name in names}
+    found = {name: _entry_named(name, entries) for name in names}
+    others = tuple(name for name in names if found[name] is None and len(name) >= PREFIX_MIN)
+    for entry in map(bytes.hex, session.shared.ids() if others else ()):
+        if entry.startswith(others):
+            raise Usage(
+                "entry {entry} has come from a colleague or from the node, perhaps only in part: specify its "
+                "records one by one",
+                entry[:16],
+            )
+    return found
 
 
 def _entry_named(name: str, entries: Sequence[OutboxEntry]) -> OutboxEntry | None:
