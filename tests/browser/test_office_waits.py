@@ -62,3 +62,4 @@ def test_a_slow_page_shows_a_bar_until_its_answer_has_come(
         monkeypatch.setattr(server, "_run_screen", slow_download)
         chromium.run(FOLLOW)
         chromium.wait(lambda: seen.is_set() and chromium.run("return changes.at(-1)"), "the end of the bar")
+        assert chromium.run("return changes.includes(false)"), "the bar was shown first"

@@ -61,7 +61,10 @@ class SuspectActs:
         }
 
     def _slips_meanwhile(self) -> Iterator[SuspectAct]:
-        """Yield the same for the slips in force. The log gets a slip that the node has written only later."""
+        """Yield the slips in force that other keys made before a theft was reported.
+
+        A slip that the node has written enters the log later, so its place may lie after the report.
+        """
         held = portfolio_records(self.portfolio)
         slips = list(filter(None, map(held.printed, sorted(held.slips())))) if self._thefts else []
         entries = self.access.logged_entries({slip.hash for slip in slips})

@@ -50,7 +50,10 @@ def has_open_acts(session: Session) -> bool:
 
 
 def _pupils_with_open_acts(session: Session, thefts: Thefts) -> set[bytes]:
-    """What honest staff made `MEANWHILE` does not count: a further question would show who was renamed."""
+    """Return the pupils with an act on which no clerk has decided.
+
+    What honest staff made `MEANWHILE` does not count: a further question would show who was renamed.
+    """
     checked = checked_ids(session.store) if thefts.acts else set()
     return {act.pseudonym for act in thefts.acts if act.id not in checked and act.sort not in MEANWHILE}
 
