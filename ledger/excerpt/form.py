@@ -38,6 +38,11 @@ class Question(ListForm, frozen=True, kw_only=True):
     known_cards: Annotated[tuple[Hash, ...], bounded(0, AGENCIES_MAX)] = ()
     """The record hashes of cosigners' cards that the asker has already."""
 
+    @property
+    def asks_for_endings(self) -> bool:
+        """Whether the asker relies on what is absent. Only then it wants both entries and a dated leaf."""
+        return bool(self.entries and self.places)
+
     def from_reader(
         self, trusted_version: int, known_cards: Iterable[bytes] = (), sizes: Iterable[int] = ()
     ) -> Question:

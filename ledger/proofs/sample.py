@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Annotated, Any, Literal
 
 from ledger.codec import MapForm, bounded, typed
+from ledger.days import EpochHour
 from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
 from ledger.governance.authorization import valid_grants_on
 from ledger.json_reader import parse_json
@@ -17,7 +18,7 @@ from ledger.log.layout import Source
 from ledger.proofs.claim import Claim, parse_claim
 from ledger.proofs.issuer import allows_record
 from ledger.proofs.judge import ProvenRecord
-from ledger.proofs.verdict import FileReport, doubts_of, problem_of
+from ledger.proofs.verdict import FileReport, problem_of
 from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
 from ledger.verify.report import LogProblem, Report, count_bodies, file_problem
@@ -165,6 +166,12 @@ class SampleReport(Report):
         usual = super(SampleReport, self).headline  # with slots, a bare super() names another class
         return "self-signed" if usual == "verified" and self.rests_on == "owner" else usual
 
+    @property
+    def as_of(self) -> EpochHour | None:
+        """The hour up to which the log shows that the live records stand; None if no record is live."""
+        fates = (fate for row in self.rows for fate in row.report.fates.values())
+        return min((fate.hour for fate in fates if fate.what == "live"), default=None)
+
     def counts(self) -> dict[str, int | None]:
         """Count the records that are chosen, in the log and without problems, and their keys."""
         keys = [(row.proven.logged.author.key, row.matches_grant) for row in self.rows if row.proven]
@@ -195,7 +202,7 @@ def report_on_sample(ledger_id: bytes, rows: Sequence[SampleRow], *, has_grants:
         rows=rows,
         has_grants=has_grants,
         problems=tuple(dict.fromkeys(problem for report in reports for problem in report.problems)),
-        unchecked=(*unchecked, *dict.fromkeys(text for report in reports for text in doubts_of(report))),
+        unchecked=tuple(unchecked),
         entries=len({one.logged.place for one in proven}),
         records=len(proven),
         bodies=count_bodies(held=len(proven)),

@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from ledger.records.portfolio import Portfolio, portfolio_records
+from ledger.records.portfolio import Portfolio, portfolio_records, record_identity
 from ledger.records.record import Record
 from ledger.records.rights import is_in_force
 from ledger.records.state import BLOCKED_BY, RecordState, Use
@@ -48,7 +48,7 @@ class PortfolioStates:
     def of(self, record: Record, wanted: RecordState = _ALL) -> RecordState:
         """Return the ``wanted`` part of a record's state."""
         if record.hash not in self.versions:  # the repair of a fork has displaced or rejected it
-            return RecordState.WITHDRAWN & wanted
+            return self._displaced(record) & wanted
         if wanted not in self._states:
             states = dict[bytes, RecordState]()
             for flag in wanted:
@@ -69,6 +69,13 @@ class PortfolioStates:
         """Return whether the correction or withdrawal of a record is suspect."""
         ended = self.portfolio.ended.get(record.hash)
         return ended is not None and bool(self.of(ended[1], RecordState.SUSPECT))
+
+    def _displaced(self, record: Record) -> RecordState:
+        """Return the state of a record that the portfolio lacks: replaced, if another record has its fact."""
+        portfolio = self.portfolio
+        fact = record_identity(portfolio.record_schema, record)
+        is_duplicate = fact and (fact in portfolio.identities or fact in portfolio.ended_identities())
+        return RecordState.CORRECTED if is_duplicate else RecordState.WITHDRAWN
 
     def _hashes_with(self, flag: RecordState) -> Set[bytes]:
         if flag not in self._hashes:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Literal, NamedTuple
 
 from ledger.days import start_of_hour
+from ledger.governance.authorization import Authority
 from ledger.log.layout import Progress
 from ledger.log.leaf import Leaf
 from ledger.origin import Place
@@ -60,6 +61,8 @@ class EntryRow(NamedTuple):
     old_place: str | None
     entry_id: bytes
     novelty: Novelty
+    authority: Authority
+    """The log's keys, which say what the leaf means. This is no column."""
 
 
 class TheftRow(NamedTuple):
@@ -214,6 +217,7 @@ class LogTables:
             key=leaf.header.author,
             key_role=key_role,
             leaf=leaf,
+            authority=self._authority,
             records_max=leaf.header.records_count,
             is_suspect=bool(self._thefts and theft_behind(self._authority, place, leaf)),
             is_certified=place < self.delays.uncertified_from,

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 
 from ledger.entry import Entry
+from ledger.errors import MissingData
 from ledger.excerpt.cut import NOTHING, agency_with, cut_excerpt
 from ledger.excerpt.form import Excerpt, Question, format_message, parse_question
 from ledger.forks.fork_choice import ForkChoice
@@ -32,11 +33,16 @@ class Excerpts:
         return format_message(self.cut(parse_question(body)))
 
     def cut(self, question: Question) -> Excerpt:
-        """Return the excerpt for a question; `NOTHING` if this node does not hold the log."""
+        """Return the excerpt for a question; `NOTHING` if this node does not hold the log.
+
+        Raise `MissingData` for a question about the endings of the own log, while that log may be behind.
+        """
         agencies = dict.fromkeys(origin.agency for origin in self._all_logs.logs())
         agency = question.agency
         if question.entries and not agency:
             agency = agency_with(self, agencies, question.entries[0]) or ""
+        if question.asks_for_endings and (hold := self._all_logs.why_not_testify(agency)):
+            raise MissingData("this node cannot tell yet whether a record was withdrawn: {reason}", hold)
         return cut_excerpt(self, agency, question) if agency in agencies else NOTHING
 
     def fork_choice(self, agency: str) -> ForkChoice[StoredBranch]:

@@ -19,7 +19,7 @@ from ledger.governance.authorization import SignedCard
 from ledger.governance.quorum import parse_card_entries
 from ledger.log.layout import Source
 from ledger.origin import Head
-from ledger.proofs.fate import ending_questions
+from ledger.proofs.fate import AGENCIES_WANTED, all_clear_question, ending_questions
 from ledger.proofs.record_proof import RecordProof
 from ledger.sentence import Sentence
 from ledger.tlog.note import Note
@@ -33,7 +33,6 @@ from pledger.protocol.messages import MSGPACK, OtherAnswer, Procedure, Request
 from pledger.protocol.node_name import NodeName, name_in
 from pledger.protocol.procedures import fetch_excerpt
 
-AGENCIES_WANTED = 2
 TRIES_MAX = 5
 """Most addresses that are tried beside the user's own choice."""
 TIMEOUT_S = 10
@@ -145,7 +144,7 @@ class _Round:
                     ledger = self._ledger.continued_at(source)
                     if len(ledger.rosters) > len(self._ledger.rosters):
                         return Answers(ledger=replace(ledger, source=self._ledger.source))
-                    for question in self._questions():
+                    for question in self._questions(source):
                         view = self._ask(source, informant, question)
                         self._answers = replace(self._answers, views=[*self._answers.views, view])
                 finished.add(informant)
@@ -156,10 +155,14 @@ class _Round:
                 break
         return self._answers
 
-    def _questions(self) -> Iterator[Question]:
+    def _questions(self, source: Source) -> Iterator[Question]:
         """Yield the questions for one node. The last ones depend on the cards that it has just shown."""
         yield from self._inquiry.questions
-        yield from ending_questions(self._inquiry.records, self._answers.views[-1])
+        view = self._answers.views[-1]
+        if self._inquiry.is_private and self._inquiry.records:  # its files do not show that a node is behind
+            assert isinstance(source, HttpSource)
+            source.client.run(fetch_excerpt(all_clear_question(view)))
+        yield from ending_questions(self._inquiry.records, view)
 
     def _informants(self) -> list[Informant]:
         """Return the user's node and some others, each at one of its addresses, in the order of asking."""

@@ -21,6 +21,7 @@ from ledger.governance.roster import AGENCIES_MAX
 from ledger.log.layout import Progress, Source
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import Origin, Place, format_place
+from ledger.records.endings import Sort, sort_in
 from ledger.sentence import Sentence
 from ledger.verify.agency import AgencyVerifier
 from ledger.verify.ledger import OLDER, Audit, audit, cards_of, quiet
@@ -60,6 +61,7 @@ class TailRow:
     problem: str | None = None
     is_suspect: bool = False
     """Whether a thief had the author's key, or gave it its rights."""
+    sort: Sort | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -260,7 +262,8 @@ def _whole_rows(
 
 def _row(authority: Authority, place: Place, leaf: Leaf, problem: str | None = None) -> TailRow:
     is_suspect = theft_behind(authority, place, leaf) is not None
-    return TailRow(place, leaf, _use_of_key(authority, leaf.header.author), problem, is_suspect)
+    key_role = _use_of_key(authority, leaf.header.author)
+    return TailRow(place, leaf, key_role, problem, is_suspect, sort_in(authority, leaf.header))
 
 
 def _use_of_key(authority: Authority, key: bytes) -> str | None:

@@ -98,6 +98,9 @@ class LossReport(MapForm, frozen=True, kw_only=True):
     """Pseudonyms of the asker's pupils with a suspended request to erase."""
     reason: str = ""
     """Why data may be lost; "" if the loss is from release 0.4.0 or earlier, and so has paused no links."""
+    leavers: tuple[Hash, ...] = ()
+    """In a ledger of one agency: the keys of the asker's schools that have lost their rights without a theft.
+    The log takes their lost entries from nobody."""
 
 
 class ListedSlip(ListForm, frozen=True, kw_only=True):

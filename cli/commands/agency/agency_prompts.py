@@ -140,9 +140,9 @@ def forgotten_keys_lines(config: Config) -> list[str]:
         return []
     return [
         say(
-            "No other agency has this log, so repeat all grants and revocations since the backup or "
-            "snapshot. If the server's keys were stolen since then: pledger repair --reason key_stolen --dir "
-            "{dir}",
+            "No other agency has this log, so compare pledger staff list with your notes, and repeat the "
+            "grants and revocations that it lacks. If the server's keys were stolen since the backup or "
+            "snapshot: pledger repair --reason key_stolen --dir {dir}",
             NodeCommands(config.directory).folder,
         )
     ]

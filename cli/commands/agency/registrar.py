@@ -21,6 +21,7 @@ from typing import Any
 
 import click
 
+from cli.commands.agency.give_up import give_up_command
 from cli.commands.agency.grants_file import save_grants
 from cli.commands.agency.registrar_prompts import unlock_with_schools, unlock_with_scopes
 from cli.terminal import output
@@ -492,6 +493,12 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
         line,
         say("the entry is at {place}", place_in(receipt)),
     )
+    if sent.needs_backup:
+        output.remark(
+            say(
+                "warning: the copy of the keys cannot be written, so only this server has this: make a backup"
+            )
+        )
     warn_of_ending_rights(agency.path, now().date())
 
 
@@ -762,6 +769,7 @@ COMMANDS = [
         grant_command,
         renew_command,
         revoke_command,
+        give_up_command,
         list_command,
         recorded_command,
     )

@@ -27,6 +27,7 @@ from cli.commands.auditor.scope import scope_facts
 from ledger.forks.reasons import REASON_TEXTS
 from ledger.log.layout import Progress
 from ledger.origin import parse_origin
+from ledger.records.endings import sort_in
 from ledger.rules import RULES
 from ledger.sentence import Sentence
 from ledger.tlog.tiles import TILE_WIDTH
@@ -221,7 +222,7 @@ class AuditTables:
         """Return a table of rows of the type ``form``. Without an earlier dossier, nothing is new."""
         unknown = [] if self._earlier else ["novelty", "new_entries"]
         unknown += ["school", "role"] if self.outcome.scopes is None else []
-        fields = [name for name in form._fields if name not in unknown]
+        fields = [name for name in form._fields if name not in (*unknown, "authority")]
         return Table(title=title, fields=fields, rows=lambda: _worded(rows(), fields), note=note)
 
 
@@ -317,9 +318,14 @@ def _hours(row: KeyRow) -> str | None:
     return ", ".join(f"{run[0]}–{run[-1]}" if run[1:] else str(run[0]) for run in hours) or None
 
 
+def _content(row: Any) -> str:
+    sort = sort_in(row.authority, row.leaf.header) if isinstance(row, EntryRow) else None
+    return content_text(row.leaf, sort)
+
+
 _WORDED: Mapping[str, Callable[[Any], Cell]] = {
     "key_role": lambda row: say_word("key_role", row.key_role),
-    "leaf": lambda row: content_text(row.leaf, row.key_role if isinstance(row, EntryRow) else None),
+    "leaf": _content,
     "reason": _reason,
     "hours_of_day": _hours,
 }

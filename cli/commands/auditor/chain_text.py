@@ -30,7 +30,7 @@ from ledger.log.chain import reconcile_of
 from ledger.log.leaf import Leaf
 from ledger.origin import Place, format_place
 from ledger.proofs.judge import ProvenRecord
-from ledger.records.endings import Sort, sort_of
+from ledger.records.endings import Sort
 from ledger.sentence import Sentence
 from pledger.audit.log_tail import LogTail, TailRow
 from pledger.i18n import current, headings, say, say_word, translated
@@ -66,11 +66,11 @@ def log_value(tail: LogTail) -> dict[str, Any]:
     }
 
 
-def entry_value(logged: LoggedLeaf) -> dict[str, Any]:
+def entry_value(logged: LoggedLeaf, sort: Sort | None) -> dict[str, Any]:
     """Return all of a leaf as JSON."""
     leaf = logged.leaf
     header = leaf.header
-    return _row_value(TailRow(logged.place, leaf, logged.author.key_role)) | {
+    return _row_value(TailRow(logged.place, leaf, logged.author.key_role, sort=sort)) | {
         "ledger_id": header.ledger_id.hex(),
         "agency": header.agency,
         "created_on": str(day_of(header.created_day)),
@@ -86,7 +86,7 @@ def _row_value(row: TailRow) -> dict[str, Any]:
     if leaf is None:
         return value | dict.fromkeys(("received", "author", "what"))
     header = leaf.header
-    sort = _sort_of(leaf, row.key_role)
+    sort = row.sort
     return value | {
         "entry_id": header.entry_id.hex(),
         "leaf_hash": leaf.hash.hex(),
@@ -144,7 +144,7 @@ def _row_lines(tail: LogTail, rows: Iterable[TailRow], own_key: bytes | None) ->
                 leaf.prev.hex()[:8],
                 hour_text(leaf.received_hour),
                 person if row.key_role in ("staff", None) else say_word("key_role", str(row.key_role)),
-                content_text(leaf, row.key_role),
+                content_text(leaf, row.sort),
             ]
             yield from _table_lines(tail, cells)
         if row.problem:
@@ -180,17 +180,18 @@ def _signers_text(confirmation: Confirmation, names_max: int = AGENCIES_MAX) -> 
     return say("cosigned by {agencies}", ", ".join(names))
 
 
-def entry_facts(logged: LoggedLeaf, proven: ProvenRecord | None) -> Iterator[tuple[str, str]]:
+def entry_facts(
+    logged: LoggedLeaf, sort: Sort | None, proven: ProvenRecord | None
+) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each part of a leaf: what the author signed, and what the log added."""
     leaf = logged.leaf
     header = leaf.header
-    is_marker = _sort_of(leaf, logged.author.key_role) is not None
     facts = [
         ("entry", header.entry_id.hex()),
         ("ledger", header.ledger_id.hex()),
         ("author", f"{header.author.hex()} ({say_word('key_role', logged.author.key_role)})"),
-        ("created", say("undated") if is_marker else str(day_of(header.created_day))),
-        ("content", content_text(leaf, logged.author.key_role)),
+        ("created", say("undated") if sort else str(day_of(header.created_day))),
+        ("content", content_text(leaf, sort)),
         *(("record", _record_text(body, header.agency)) for body in leaf.entry.bodies),
         ("content hash", header.records_root.hex()),
         ("signature", leaf.entry.signature.hex()),
@@ -216,13 +217,10 @@ def _predecessor(logged: LoggedLeaf) -> str:
     return format_place(logged.leaf.header.agency, Place(place.era, place.index - 1))
 
 
-def _sort_of(leaf: Leaf, key_role: str | None) -> Sort | None:
-    return sort_of(leaf.header) if key_role == "system" else None
-
-
-def content_text(leaf: Leaf, key_role: str | None) -> str:
+def content_text(leaf: Leaf, sort: Sort | None) -> str:
     """Return what the log tells of an entry's content."""
-    sort = _sort_of(leaf, key_role)
+    if sort == "all-clear":
+        return say("all-clear: no withdrawal is missing")
     if sort == "ending":
         return say("a record withdrawn, corrected or erased")
     if sort == "promise":

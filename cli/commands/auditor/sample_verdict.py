@@ -6,6 +6,7 @@ from cli.commands.auditor.findings_text import events_of
 from cli.commands.auditor.verdict_output import finish_by
 from cli.terminal import output
 from cli.wording.answer import Part, Table
+from ledger.days import hour_text
 from ledger.proofs.sample import SampleReport, SampleRow
 from ledger.sentence import joined
 from ledger.verify.report import LogProblem
@@ -36,6 +37,8 @@ def _parts_of(report: SampleReport) -> Iterator[Part]:
         chosen=counts["chosen"],
         passed=counts["passed"],
     )
+    if report.as_of:
+        yield say("That holds as of {time} UTC.", hour_text(report.as_of))
     if report.has_grants:
         yield say(
             "Keys whose school and role match their grant: {matching} of {keys}",

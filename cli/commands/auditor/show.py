@@ -128,13 +128,13 @@ def _own_place(name: str, verifier: SingleVerifier) -> str:
 def _entry_answer(name: str, report: FileReport) -> Answer:
     """Describe an entry below its verdict, even if it awaits cosignatures, or its log has forked."""
     proven = next(iter(report.proven), None)
-    facts = entry_facts(report.named, proven) if report.named else ()
+    facts = entry_facts(report.named, report.named_sort, proven) if report.named else ()
     verdict = single_answer(
         name, report, list(map(translated, report.caveats)), [*facts, *status_facts(report)]
     )
     value = {
         "headline": report.headline,
-        "entry": entry_value(report.named) if report.named else None,
+        "entry": entry_value(report.named, report.named_sort) if report.named else None,
         "cosigners": list(proven.confirmation.cosigners) if proven and proven.confirmation else [],
         "report": verdict.value,
     }

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from cli.commands.agency.agency_prompts import known_node_passphrase
-from cli.commands.agency.doctor_text import finding_lines, finding_value, replication_lines
+from cli.commands.agency.doctor_text import all_clear_lines, finding_lines, finding_value, replication_lines
 from cli.commands.agency.roster_text import ballot_lines, voters_text
 from cli.commands.start.status_section import (
     NodeView,
@@ -62,7 +62,13 @@ def agency_status(
         )
         return joined_sections(silent, votes, doctor), None
     replicas = _replication_section(view.status)
-    return joined_sections(node_section(examined.url, view.status), replicas, votes, doctor), view
+    all_clear = _all_clear_section(view.status)
+    return joined_sections(node_section(examined.url, view.status), replicas, all_clear, votes, doctor), view
+
+
+def _all_clear_section(status: Status) -> Section:
+    awaited = status.all_clear if isinstance(status, NodeStatus) else None
+    return Section(value={"all_clear": asdict(awaited) if awaited else None}, lines=all_clear_lines(status))
 
 
 def _replication_section(status: Status) -> Section:

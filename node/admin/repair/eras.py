@@ -24,7 +24,8 @@ from ledger.forks.new_root import ConfirmedKeys, Inheritance, is_root_new, regis
 from ledger.forks.reasons import KEY_STOLEN
 from ledger.governance.authorization import Authority, PlacedCard
 from ledger.governance.public_records import KEYS_MAX, Card, Reconcile, Revoke, card_in, parse_governance
-from ledger.origin import Head, Origin, parse_origin
+from ledger.log.chain import ChainState
+from ledger.origin import Head, Origin, Place, parse_origin
 from node.admin.folder.file_checks import CARD_SECRETS
 from node.admin.folder.keys import (
     REGISTRAR,
@@ -38,8 +39,10 @@ from node.admin.folder.keys import (
 )
 from node.admin.reach.clone_check import CopyCheck
 from node.admin.repair.limits import check_room_for_era
+from node.admin.staff.lone_rights import keep_rights
 from node.directory.banned_keys import BANNED_DIRECTORY, ban_keys, is_banned
 from node.directory.config import Config
+from node.directory.kept_rights import forgotten_revocations
 from node.directory.opening_file import SignedRepair, load_opening, save_era_opening
 from node.directory.own_cards import is_own_card
 from node.own_log.keyring import needed_keys
@@ -199,6 +202,9 @@ def install_opening(config: Config, signed: SignedRepair, *, copies: CopyCheck) 
     copies.check(config, *card.urls)  # the other branch may have a newer address
     if reconcile.reason_code == KEY_STOLEN:
         ban_keys(config.directory, revoked)
+    if revoked:
+        bodies = tuple(body for body in signed.bodies if isinstance(parse_governance(body), Revoke))
+        keep_rights(config, origin.era, bodies)
     save_era_opening(config.directory, signed.opening, signed.revocations, ignores_copy=copies.is_ignored)
     return origin
 
@@ -228,7 +234,7 @@ class _RepairStart:
     card: Card
     reason_code: str
     rotate: Sequence[str]
-    revoke: Sequence[bytes]
+    revokes: Sequence[Revoke]
     confirmed: ConfirmedKeys | None = None
     in_doubt: Mapping[bytes, int] = field(default_factory=dict)
     repeated: Mapping[str, Any] = field(default_factory=dict)
@@ -264,9 +270,8 @@ def _find_start(
     key_file = config.directory / NODE_KEY_FILE
     lacking = lacking_uses(stored_keys(key_file), before.card) if is_present(key_file) else []
     rotate = ["log", *decision.rotate, *lacking, *(["witness"] if reason in _NEED_NEW_WITNESS_KEY else [])]
-    start = _RepairStart(
-        origin=newest, card=before.card, reason_code=reason, rotate=rotate, revoke=decision.revoke
-    )
+    revokes = _revocations(config.directory, history.logs.state(newest), decision.revoke)
+    start = _RepairStart(origin=newest, card=before.card, reason_code=reason, rotate=rotate, revokes=revokes)
     if inherited:
         start = _repeat_cut_cards(start, config.directory, history.logs.cards(config.agency), inherited)
         start = _for_new_root(start, inherited, _confirmed(config, inherited, decision.registrars))
@@ -279,6 +284,13 @@ def _find_start(
     if reason == KEY_STOLEN or is_outdated or _would_keep_banned_key(history, config.directory, start, now):
         return replace(start, rotate=["log", *ROTATED])
     return start
+
+
+def _revocations(directory: Path, state: ChainState, named: Sequence[bytes]) -> list[Revoke]:
+    """Return the revocations of the ``named`` keys, and those that a lone agency's log has lost."""
+    forgotten = forgotten_revocations(directory, state.authority, Place(state.origin.era, state.size))
+    revokes = [*(Revoke(key=key, suspect_from=None) for key in named), *forgotten]
+    return list({revoke.key: revoke for revoke in revokes}.values())
 
 
 def _inherited(
@@ -387,7 +399,7 @@ def _plan_repair(
         log_key=made["log"],
         reason_code=start.reason_code,
         card={**start.repeated, **_card_changes(start.card, made)},
-        revokes=tuple(Revoke(key=key, suspect_from=None) for key in start.revoke),
+        revokes=tuple(start.revokes),
         confirmed=start.confirmed,
     )
     era = new_era.plan(history, start.origin, _hour_of(now), changes)

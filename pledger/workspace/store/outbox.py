@@ -379,9 +379,10 @@ class Outbox:
     def drop(self, stored: OutboxEntry) -> None:
         """Delete an entry whose records are all recorded already, or were signed again in another entry."""
         name = stored.entry_id.hex()
+        condition = _UNACCEPTED if self._box == "own" else "TRUE"  # a copy was accepted, and then lost
         with self._sealed.writing() as database:
             database.execute(
-                f"DELETE FROM entries WHERE box = ? AND id = ? AND {_UNACCEPTED}", [self._box, name]
+                f"DELETE FROM entries WHERE box = ? AND id = ? AND {condition}", [self._box, name]
             )
             _FAULTS.remove(self._sealed, [stored.entry_id])
             delete_unnamed_scans(database)

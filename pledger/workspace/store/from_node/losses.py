@@ -3,6 +3,7 @@
 `pledger.workspace.sync.resend` and `pledger.workspace.sync.lasting_links` resend it.
 """
 
+from ledger.codec import ListForm
 from pledger.protocol.resend import LossReport, StaffRequest
 from pledger.workspace.store.encrypted import SealedTable, SealedValue
 
@@ -17,6 +18,18 @@ UNRECORDED_PUPILS = SealedTable("unrecorded_pupils", bytes, tuple[bytes, ...])
 """
 UNRECORDED_ON = SealedValue("unrecorded_on", int)
 """The day (since 1970) on which pupils were last added to `UNRECORDED_PUPILS`."""
+
+
+class SoughtCopies(ListForm, frozen=True, kw_only=True):
+    """The colleagues' entries that were looked for in the log since a loss."""
+
+    loss: bytes = b""
+    sought: frozenset[bytes] = frozenset()
+    refused: frozenset[bytes] = frozenset()
+    """Those that the log has lost, and has not taken again."""
+
+
+SOUGHT_COPIES = SealedValue("sought_copies", SoughtCopies)
 
 UNSENT_LINKS = SealedValue("unsent_links", dict[bytes, frozenset[bytes]])
 """The last data loss after which the links were sent, and the people whose links could not be sent yet."""

@@ -1,15 +1,18 @@
 """Saves the proof of one record for an outsider. The command and the API both call this module."""
 
+from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
 
 from ledger.proofs.record_proof import make_record_proof
+from ledger.records.endings import first_format_with_ending
 from ledger.records.open_badge import award_text, proof_document
 from ledger.records.record import Record
 from ledger.records.state import WORDING, Use, obstacles
 from ledger.sentence import Sentence
 from pledger.errors import Undone
 from pledger.i18n import current
+from pledger.news import News
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.outbox import OutboxEntry
@@ -46,4 +49,14 @@ def save_proof(session: Session, stored: OutboxEntry, record: Record, path: Path
     plain = make_record_proof(receipt, record, stored.hashes(), answer.get("scope"))
     text = signed or award_text(proof_document(plain))
     hand_out(session, RecordFile(data=text.encode(), hashes=[record.hash]), path)
+    tell_if_vote_needed(session, [record])
     return bool(signed)
+
+
+def tell_if_vote_needed(session: Session, records: Iterable[Record]) -> None:
+    """Tell the user if the proofs of some records can pass only after a vote for a later roster format."""
+    roster = session.workspace.rosters()[-1]
+    kinds = roster.record_schema.kinds
+    formats = (first_format_with_ending(kinds[one.kind], one.fields) for one in records if one.kind in kinds)
+    if any(roster.format < first for first in formats if first):
+        session.screen.tell(News(code="record.needs_vote"))

@@ -32,6 +32,7 @@ from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.catch_up import require_news
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.exports.hand_out import hand_out
+from pledger.workspace.tasks.exports.proof import tell_if_vote_needed
 
 _ID = re.compile("[0-9a-f]{6,64}")
 _NO_ID = Sentence("not a record's id, which has 6 to 64 of the digits 0-9 and the letters a-f")
@@ -94,6 +95,7 @@ def save_sample(
     if newest is None:
         raise NoSample(left_out)
     hand_out(session, RecordFile(data=_zipped(format_sample(contents)), hashes=list(proofs)), path)
+    tell_if_vote_needed(session, (shown[name][1] for name in proofs))
     return SavedSample(proven=list(proofs), left_out=left_out, newest=newest)
 
 
