@@ -17,7 +17,7 @@ from node.logs.certification import Certification
 from node.logs.fork_detection import Forks
 from node.logs.log_copy import CopyIndex, LogCopy, NewestCopies, PulledLeaves
 from node.logs.published import PublishedFiles
-from node.own_log.gate import Action, Cause
+from node.own_log.gate import Cause
 from node.own_log.own_log import HeldByPeer, OwnLog
 from node.store import lease
 from node.store.log_state import StoredBranch
@@ -102,11 +102,6 @@ class AllLogs:
             return self._own.sequencer.state
         copy = self.newest.get(agency) if agency in self._rosters.others else None
         return copy.state if copy else None
-
-    def why_not_testify(self, agency: str) -> str | None:
-        """Return why the node must not say that a log has no ending: it is the own log, and may be behind."""
-        hold = self._own.gate.why_not(Action.TESTIFY) if agency == self._config.agency else None
-        return hold.reason if hold else None
 
     def logs(self) -> list[Origin]:
         """Return the names (agency and era) of all stored logs, the own log first."""

@@ -16,6 +16,8 @@ from ledger.log.layout import PieceKind
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.note import Note, parse_note
 from node.logs.all_logs import AllLogs
+from node.own_log.gate import Action
+from node.own_log.own_log import OwnLog
 from node.store.log_state import BranchPrefix, StoredBranch
 from node.store.log_stores import LogStores
 from node.store.logs import MAIN
@@ -24,9 +26,10 @@ from node.store.logs import MAIN
 class Excerpts:
     """The logs of a node, as `ledger.excerpt.cut.HeldLogs`."""
 
-    def __init__(self, stores: LogStores, all_logs: AllLogs) -> None:
+    def __init__(self, stores: LogStores, all_logs: AllLogs, own: OwnLog) -> None:
         self._stores = stores
         self._all_logs = all_logs
+        self._own = own
 
     def answer(self, body: bytes) -> bytes:
         """Return the excerpt for an encoded question; raise `Malformed` for any other body."""
@@ -41,8 +44,12 @@ class Excerpts:
         agency = question.agency
         if question.entries and not agency:
             agency = agency_with(self, agencies, question.entries[0]) or ""
-        if question.asks_for_endings and (hold := self._all_logs.why_not_testify(agency)):
-            raise MissingData("this node cannot tell yet whether a record was withdrawn: {reason}", hold)
+        is_testimony = question.asks_for_endings and agency == self._own.origin.agency
+        # FORMAT 14.4: stops a restored node from denying an ending that it has lost.
+        if is_testimony and (hold := self._own.gate.why_not(Action.TESTIFY)):
+            raise MissingData(
+                "this node cannot tell yet whether a record was withdrawn: {reason}", hold.reason
+            )
         return cut_excerpt(self, agency, question) if agency in agencies else NOTHING
 
     def fork_choice(self, agency: str) -> ForkChoice[StoredBranch]:

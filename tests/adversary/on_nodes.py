@@ -346,7 +346,7 @@ class OnNodes:
 
     def excerpt(self, name: str, question: Question) -> bytes:
         node = self._node(name)
-        return Excerpts(node.stores, node.all_logs).answer(format_message(question))
+        return Excerpts(node.stores, node.all_logs, node.own).answer(format_message(question))
 
     def key_file(self, name: str) -> bytes:
         return self._node(name).all_logs.card_entries()

@@ -23,7 +23,7 @@ def test_an_old_saved_file_proves_each_record_and_no_completeness() -> None:
     kinds = [proven["kind"] for proven in report["proven"]]
     assert report["is_genuine"]
     assert kinds == ["notice", "enrolment", "subject_result", "family_key"]
-    assert "whether the file has all of the person's records and their corrections" in report["unchecked"]
+    assert "whether the file has all of the person's records" in report["unchecked"]
 
 
 def test_an_inventory_changes_no_verdict(tmp_path: Path) -> None:

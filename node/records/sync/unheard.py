@@ -11,16 +11,17 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from ledger.entry import parse_header, with_author
+from ledger.governance.authorization import Authority
 from ledger.governance.public_records import Grant, Revoke, parse_scope
 from ledger.origin import Place
 from ledger.records.endings import is_about_person, is_alone_in
 from ledger.records.rights import may_write_kind
 from node.directory.config import Config
-from node.directory.kept_rights import kept_entries
+from node.directory.kept_rights import KeptEntry, kept_entries
 from node.own_log.sequencer import Sequencer
 from node.records.store.losses import RESENT, Loss, Losses
 from node.records.store.record_stores import RecordStores
-from node.scheduler import Steps
+from node.scheduler import Steps, listed
 from node.store.status_files import GIVEN_UP_FILE, GivenUpNote, read_note
 
 
@@ -41,24 +42,21 @@ class UnheardKeys:
         first_era = min(loss.place.era for loss in losses)
         since = min(loss.since for loss in losses)
         authority = self.sequencer.state.authority
-        grants = {key: [one.grant for one in placed] for key, placed in authority.grants.items()}
-        changes = dict[bytes, Sequence[bytes]]()
-        for entry in kept_entries(self.config.directory):
-            for record in entry.records:
-                if isinstance(record, Grant):
-                    grants.setdefault(record.key, []).append(record)
-                elif isinstance(record, Revoke) and entry.era < first_era and entry.changes is not None:
-                    changes[record.key] = entry.changes
-            yield
+        kept = yield from listed(kept_entries(self.config.directory))
+        grants = _grants_by_key(authority, kept)
+        changes = _changes_by_key(entry for entry in kept if entry.era < first_era)
         unheard = []
         for key in sorted(grants.keys() - self._given_up()):
             had_left = key in authority.revoked and authority.revoked[key] < Place(first_era, 0)
             could_sign = not had_left and self._could_sign(grants[key], since)
-            is_whole = key in changes and self._are_logged(changes[key])
-            if could_sign and not (is_whole or self.losses.has_fact(key, RESENT)):
+            # FORMAT 14.4: stops a withdrawal that a lone agency's restore has lost from being forgotten.
+            if could_sign and not self._is_heard(key, changes.get(key)):
                 unheard.append(key)
             yield
         return unheard
+
+    def _is_heard(self, key: bytes, changes: Sequence[bytes] | None) -> bool:
+        return self.losses.has_fact(key, RESENT) or (changes is not None and self._are_logged(changes))
 
     def _has_cut_log(self, loss: Loss, cleared_era: int) -> bool:
         """Return whether a loss came with a later era of a lone agency. Such a loss has the opening's id."""
@@ -95,3 +93,22 @@ class UnheardKeys:
             self.sequencer.places_of([with_author(by_id[name], key).entry_id for key in staff])
             for name in lost
         )
+
+
+def _grants_by_key(authority: Authority, kept: Iterable[KeptEntry]) -> dict[bytes, list[Grant]]:
+    """Return the grants in the log, and those that it may have lost."""
+    grants = {key: [one.grant for one in placed] for key, placed in authority.grants.items()}
+    for record in (record for entry in kept for record in entry.records):
+        if isinstance(record, Grant):
+            grants.setdefault(record.key, []).append(record)
+    return grants
+
+
+def _changes_by_key(kept: Iterable[KeptEntry]) -> dict[bytes, Sequence[bytes]]:
+    """Return the `KeptEntry.changes` of each revoked key of which they are known."""
+    return {
+        record.key: entry.changes
+        for entry in kept
+        for record in entry.records
+        if isinstance(record, Revoke) and entry.changes is not None
+    }

@@ -31,7 +31,7 @@ class Cost(NamedTuple):
 
 
 def answer(node: Node, question: Question) -> bytes:
-    return Excerpts(node.stores, node.all_logs).answer(format_message(question))
+    return Excerpts(node.stores, node.all_logs, node.own).answer(format_message(question))
 
 
 def cost_at(node: Node, entry_id: bytes, era: Era) -> Cost:

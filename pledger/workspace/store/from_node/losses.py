@@ -3,7 +3,8 @@
 `pledger.workspace.sync.resend` and `pledger.workspace.sync.lasting_links` resend it.
 """
 
-from ledger.codec import ListForm
+from dataclasses import dataclass
+
 from pledger.protocol.resend import LossReport, StaffRequest
 from pledger.workspace.store.encrypted import SealedTable, SealedValue
 
@@ -20,7 +21,8 @@ UNRECORDED_ON = SealedValue("unrecorded_on", int)
 """The day (since 1970) on which pupils were last added to `UNRECORDED_PUPILS`."""
 
 
-class SoughtCopies(ListForm, frozen=True, kw_only=True):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SoughtCopies:
     """The colleagues' entries that were looked for in the log since a loss."""
 
     loss: bytes = b""

@@ -104,7 +104,7 @@ def _signed_here(session: Session, lost: OutboxEntry, names: Set[bytes]) -> Outb
     """Sign some records of an entry. Day and padding stay, so that the node can recognise a whole entry."""
     part = lost.without({record.hash for record in lost.records} - names)
     bodies = part.submission.private
-    assert bodies is not None, "only private entries have records"
+    assert bodies is not None  # only private entries have records
     header = lost.submission.entry.header
     entry = sign_private(
         bodies,
