@@ -22,19 +22,23 @@ class Era:
     """The era in which a test measures."""
 
     number: int
+    reason_code: str = "key_lost"
 
     def begin(self, local: LocalAgency) -> None:
-        """Bring a log of the first era into this era. All that the log has so far is kept."""
+        """Bring a log from the era before into this one. All that the log has so far is kept."""
         if self.number == 1:
             return
         agency = local.agency
         node = local.node
         path = agency.directory / NODE_KEY_FILE
-        secrets = {**read_key_file(path, PASSPHRASE), "log.2": seed(f"{agency.name} log.2")}
+        name = f"log.{self.number}"
+        secrets = {**read_key_file(path, PASSPHRASE), name: seed(f"{agency.name} {name}")}
         path.unlink()
         write_key_file(path, agency.name, secrets, PASSPHRASE, os.urandom)
         node.own.keyring.add(secrets)
-        changes = new_era.EraChanges(log_key=key(f"{agency.name} log.2").public_key, reason_code="key_lost")
+        changes = new_era.EraChanges(
+            log_key=key(f"{agency.name} {name}").public_key, reason_code=self.reason_code
+        )
         state = node.own.sequencer.state
         planned = new_era.plan(node.witnessing.cosignature_history, state.origin, state.hour, changes)
         opening = new_era.sign_draft(new_era.format_draft(planned), key(f"{agency.name} root"))
@@ -56,7 +60,7 @@ class Era:
 
     def continuing(self, log: Log) -> Log:
         """Return this era of a log in memory."""
-        return log if self.number == 1 else reopened([log], hour=log.state.hour, reason_code="key_lost")
+        return log if self.number == 1 else reopened([log], hour=log.state.hour, reason_code=self.reason_code)
 
 
 @pytest.fixture(

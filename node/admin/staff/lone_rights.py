@@ -7,6 +7,7 @@ from pathlib import Path
 from ledger.errors import LedgerError, StoreError
 from ledger.governance.public_records import Revoke, parse_governance
 from ledger.origin import Place
+from node.admin.reach.clone_check import own_status
 from node.directory.config import Config
 from node.directory.kept_rights import KeptEntry, keep_entry
 from node.directory.rosters import load_rosters
@@ -63,9 +64,11 @@ def _changes_by_revoked(config: Config, era: int, bodies: Sequence[bytes]) -> tu
 
 
 def unheard_keys(config: Config) -> list[str]:
-    """Return the staff keys, in hex, for which the all-clear waited when the node last looked."""
+    """Return the awaited staff keys, in hex. The node's note has all of them, and its status is newer."""
     note = read_note(config.data / PAUSED_FILE, PausedNote)
-    return note.unheard_keys if note and note.loss == _newest_loss(config) else []
+    noted = note.unheard_keys if note and note.loss == _newest_loss(config) else []
+    status = own_status(config)
+    return sorted({*noted, *(status.all_clear.keys if status and status.all_clear else ())})
 
 
 def give_up(config: Config, keys: Sequence[str]) -> None:

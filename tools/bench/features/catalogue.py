@@ -32,7 +32,7 @@ UNTIMED: Mapping[Interface, Mapping[str, tuple[str, ...]]] = {
             "roster resume",
             "roster show",
         ),
-        _AFTER_LOSS: ("outbox discard", "outbox only-here", "repair", "repair show"),
+        _AFTER_LOSS: ("outbox discard", "outbox only-here", "repair", "repair show", "staff give-up"),
         "It has its own sample school.": ("demo", "demo fork"),
         "It keeps running. Another part of the benchmark times its start.": ("node run", "office"),
         "It needs a stopped node, and PostgreSQL.": ("node store copy",),
