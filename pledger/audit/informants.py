@@ -189,6 +189,7 @@ class _Round:
         """Return whether two agencies have shown each entry, with its certificate; for a bare id, its log.
 
         Only the ``finished`` informants count. Another may have stopped before the question for the ending.
+        One who does not know the newest system key was not asked for all endings either.
         """
         log = self._answers.log
         if log is None or not self._inquiry.questions[0].agency:
@@ -196,6 +197,9 @@ class _Round:
         first = log.first_wanted(self._inquiry.questions[0])
         if first is None:
             return False
+        keys = {*log.authority.system_keys}
+        asked = {view.informant for view in self._answers.views if keys <= {*view.authority.system_keys}}
+        finished = finished & asked
         wanted = [name for question in self._inquiry.questions for name in question.entries]
         for entry_id in (first.leaf.header.entry_id, *wanted[1:]):
             agencies = {one.agency for one in finished & {*self._answers.informants_of(entry_id)}} - {None}

@@ -47,6 +47,7 @@ ELSEWHERE = {
 AFTER_TROUBLE = {
     "repair show district": ("no fork of", 2),
     "roster leave": ("is the only agency", 2),
+    "staff give-up": ("does not wait for the key", 2),
     "node restore --from": ("is the newest source", 2),
     "node restore --check": ("no agency has a replica", 3),
     "correct ENTRY": ("only a lasting or a suspect record", 2),

@@ -21,6 +21,7 @@ from tests.forger.attempt import (
     VERIFIED,
     Attempt,
     Attempts,
+    Verdict,
 )
 from tests.forger.edits import Editor
 from tests.forger.files import Entered, certify, forge, govern, prize
@@ -142,16 +143,21 @@ def _in_each_place(name: str, trust: str) -> Attempts:
 
 
 def _by_names(
-    target: str, logs: str | None, *more: str, trust: str = "invitation", **details: Any
+    target: str,
+    logs: str | None,
+    *more: str,
+    trust: str = "invitation",
+    expected: Verdict | None = None,
+    **details: Any,
 ) -> Attempt:
     """Return an attempt whose inputs are named by maker and kind, such as "stranger/award"."""
     scene = made_by("true").scene
     name = f"{' '.join([target, *more])} with the logs {logs}, trusting {trust}"
-    attempt = Attempt(
-        truth=scene.truth,
+    attempt = scene.attempt(
+        _input(target),
+        logs and _input(logs),
+        expected,
         name=name,
-        target=_input(target),
-        logs=logs and _input(logs),
         more=list(map(_input, more)),
         trust={"id": scene.ledger_id, "invitation": scene.invitation()}.get(trust),
         **details,
@@ -187,12 +193,13 @@ def excerpts() -> Attempts:
     """Let a node change each part of its excerpt. Beside an honest node, that must change no verdict."""
     for story in _RETOLD:
         *_, last = tell(story)
-        first, second = last.logs
+        first, second, *_ = last.logs
         excerpt = first.excerpt(*questions_about([parse_claim(last.target)]))
         for number, (how, lie) in enumerate(Editor([excerpt]).edits(excerpt, _EXCERPT_STEPS_MAX)):
             liar = Node(first.files, lie)
             name = f"{last.name}: {how}"
-            yield replace(last, name=name, logs=[liar, second] if number % 2 else [second, liar], says="")
+            nodes = [liar, second, second] if number % 2 else [second, liar, second]
+            yield replace(last, name=name, logs=nodes, says="")
             limit = ONE_NODE if last.truth.stolen else ""
             yield replace(last, name=f"{name}, alone", logs=[liar], expected=None, says="", limit=limit)
 

@@ -13,6 +13,7 @@ import pytest
 import pledger
 from ledger.governance.authorization import Authority
 from ledger.schema.kinds_file import default_schema_json
+from node.directory.opening_file import ERA_FILE
 from node.service.agency_files import AgencyFiles
 from tests.support.agencies import Nodes, wait_for
 from tests.support.clerks import Clerk, clerk_of
@@ -44,7 +45,7 @@ class District:
         self.deputy = self.colleague("deputy")
         self.essay, self.chess = self.award("Essay"), self.award("Chess")
         meet(self.clerk, self.deputy)
-        self._restore = back_up(self.agency, self.folder / "night")
+        self.back_up("night")
 
     def serve(self) -> None:
         self.node = self.nodes.serve(self.agency)
@@ -76,14 +77,25 @@ class District:
         say("staff", "revoke", member.key, "--yes", *more, *self.here)
         at_rest(self.nodes)
 
+    def save_file(self) -> None:
+        """Let the family save its portfolio under the name "saved"."""
+        saved = slips_of(self.clerk, "p0")[0].open().ask("see", {"proofs": 1})
+        (self.folder / "saved").write_text(json.dumps(in_json(saved)))
+
+    def back_up(self, name: str) -> None:
+        self._restore = back_up(self.agency, self.folder / name)
+
     def restore(self, lost: str = "data") -> None:
-        """Lose a part of the agency's folder, and restore the night's backup."""
+        self.restore_stopped(lost)
+        self.serve()
+
+    def restore_stopped(self, lost: str = "data") -> None:
+        """Lose a part of the agency's folder, and restore the last backup."""
         self.node.stop()
         shutil.rmtree(self.agency.directory / lost)
         ask(*self._restore)
         if lost:
             destroy_left_overs(self.agency)
-        self.serve()
 
     def verdicts(self, *titles: str) -> list[str]:
         """Return what an outsider reads, who has only these files and the invitation."""
@@ -119,8 +131,7 @@ def flat(text: str) -> str:
 
 def test_the_all_clear_waits_for_every_key(district: District) -> None:
     clerk, deputy = district.clerk, district.deputy
-    saved = slips_of(clerk, "p0")[0].open().ask("see", {"proofs": 1})
-    (district.folder / "saved").write_text(json.dumps(in_json(saved)))
+    district.save_file()
     go = district.award("Go")
     meet(clerk, deputy)
     district.withdraw(district.chess, by=deputy)
@@ -144,6 +155,20 @@ def test_the_all_clear_waits_for_every_key(district: District) -> None:
     assert district.list_status() == 200
     [log] = ask("log", "--node", district.agency.url, "--ledger", district.agency.invitation)["logs"]
     assert [row["what"] for row in log["entries"]].count("all-clear") == 1
+
+
+def test_a_restored_node_vouches_for_nothing_before_its_era(district: District) -> None:
+    district.save_file()
+    program_of(district.clerk).prove_sample([district.chess], district.folder / "sample.zip")
+    district.back_up("later")
+    district.withdraw(district.chess, by=district.clerk)
+    district.restore_stopped()
+    (district.agency.directory / ERA_FILE).unlink()
+    district.nodes.serve(district.agency)
+    for name in ("Chess", "saved", "sample.zip"):
+        said = say("verify", district.folder / name, "--ledger", district.agency.invitation, code=3)
+        assert "cannot tell yet whether a record was withdrawn" in flat(said)
+    assert district.list_status() == 503
 
 
 def test_a_withdrawal_that_is_resent_before_its_record_holds(district: District) -> None:

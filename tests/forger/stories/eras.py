@@ -57,7 +57,7 @@ def a_fork_is_open() -> Attempts:
     evidence = {"log/district/1/evidence/0": evidence_of(scene.log, aside.log)}
     unexplained = {"log/district/1/unexplained/0": aside.log.checkpoint()}
     yield from scene.both_ways(aside.proof(), quiet, FORKED)
-    yield scene.attempt(won.proof(), [Node(quiet)], VERIFIED, says=ONE_NODE)
+    yield scene.attempt(won.proof(), [Node(quiet)], INCOMPLETE, says=ONE_NODE)
     rootless = liar(scene.world, with_fields(branch_of(scene.log), roots=[]))
     yield scene.attempt(won.proof(), [rootless], INCOMPLETE)
     yield from scene.beside(won.proof(), Node(quiet), quiet | evidence, FORKED)
@@ -96,7 +96,7 @@ def a_node_invents_a_fork() -> Attempts:
         liar(world, with_fields(true, roots=false_roots)),
         liar(world, with_fields(true, roots=[], certificates=[]), shorter),
     ):
-        yield scene.attempt(won.proof(), [node, honest], VERIFIED)
+        yield scene.attempt(won.proof(), [node, honest, honest], VERIFIED)
         yield scene.attempt(won.proof(), [node], None)
 
 
@@ -113,7 +113,7 @@ def records_outlast_two_repairs() -> Attempts:
     of_rival = evidence_of(*(replace(log, log_key_name="rival") for log in (scene.log, moved.log)))
     for piece in (evidence, of_rival):
         unforgiving = liar(scene.world, branch_of(scene.log), branch_of(second), evidence=[piece])
-        yield scene.attempt(kept.proof(), [unforgiving], VERIFIED)
+        yield scene.attempt(kept.proof(), [unforgiving] * 2, VERIFIED)
     yield from scene.both_ways(kept.proof(), files, VERIFIED)
     yield from scene.both_ways(moved.proof(), files, INCOMPLETE, says="which a repair has replaced")
 
@@ -230,7 +230,7 @@ def a_vote_cuts_off_a_certified_record() -> Attempts:
     yield scene.attempt(proof, zipped(scene.publish()), FAILED)
     yield scene.attempt(proof, [liar(scene.world, branch_of(scene.log))], INCOMPLETE)
     yield scene.attempt(proof, [outdated], INCOMPLETE)
-    yield scene.attempt(proof, [outdated], VERIFIED, trust=scene.ledger_id, limit=ONE_NODE)
+    yield scene.attempt(proof, [outdated], INCOMPLETE, trust=scene.ledger_id, limit=ONE_NODE)
     yield from scene.beside(proof, outdated, scene.publish(), INCOMPLETE, trust=scene.ledger_id)
 
 
@@ -279,4 +279,4 @@ def a_node_will_not_compare_its_longer_log() -> Attempts:
     scene.publish()
     branch = branch_of(scene.log)
     rootless = with_fields(branch, roots=[root for root in branch.roots if root.size != size])
-    yield from scene.beside(won.proof(), liar(scene.world, rootless), shorter, VERIFIED, says=ONE_NODE)
+    yield from scene.beside(won.proof(), liar(scene.world, rootless), shorter, VERIFIED)

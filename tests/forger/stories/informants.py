@@ -7,7 +7,7 @@ from msgspec.structs import replace as with_fields
 from ledger.governance.public_records import Revoke
 from ledger.log.chain import head_of, open_era
 from ledger.origin import Place
-from tests.forger.attempt import DISPUTED, FORKED, INCOMPLETE, ONE_NODE, VERIFIED, Attempts
+from tests.forger.attempt import DISPUTED, FORKED, INCOMPLETE, VERIFIED, Attempts
 from tests.forger.files import certify, forge, govern
 from tests.forger.scene import Scene
 from tests.forger.servers import Node, branch_of, liar
@@ -102,4 +102,4 @@ def the_first_node_serves_junk_as_a_later_roster() -> Attempts:
     junk = Node(files | {"roster/2.json": b"junk", "roster/2.note": b"junk"})
     for trust in (scene.invitation(), scene.own_folder()):
         yield scene.attempt(won.proof(), [junk], INCOMPLETE, trust=trust)
-        yield scene.attempt(won.proof(), [junk, Node(files)], VERIFIED, trust=trust, says=ONE_NODE)
+        yield scene.attempt(won.proof(), [junk, Node(files), Node(files)], VERIFIED, trust=trust)

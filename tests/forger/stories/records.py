@@ -11,6 +11,7 @@ from tests.forger.attempt import (
     FAILED,
     FORGED,
     FORKED,
+    HEARSAY,
     IN_DOUBT,
     INCOMPLETE,
     ONE_COPY,
@@ -64,7 +65,8 @@ def a_node_withholds_a_record() -> Attempts:
     repeating = liar(scene.world, *[branch_of(scene.log)] * 9)
     for node in (hiding, empty, repeating, Node(files, b"junk")):
         yield scene.attempt(won.proof(), [node], INCOMPLETE)
-        yield scene.attempt(won.proof(), [node, Node(files)], VERIFIED, says=ONE_NODE)
+        yield scene.attempt(won.proof(), [node, Node(files)], INCOMPLETE, says=HEARSAY)
+        yield from scene.beside(won.proof(), node, files, VERIFIED)
     yield scene.attempt(won.entry_id, [liar(scene.world)], INCOMPLETE)
 
 
@@ -206,7 +208,7 @@ def the_witnesses_have_changed_their_keys() -> Attempts:
     yield from scene.both_ways(invented.proof(), tree(fake), INCOMPLETE)
     certify(fake)  # with the retired keys of all agencies, which is beyond the laws' assumption
     yield scene.attempt(invented.proof(), zipped(tree(fake)), VERIFIED, limit=ONE_COPY)
-    yield scene.attempt(invented.proof(), [Node(tree(fake))], VERIFIED, limit=ONE_NODE)
+    yield scene.attempt(invented.proof(), [Node(tree(fake))], INCOMPLETE, limit=ONE_NODE)
     # The limit excuses only `log`, which asks a single node, and says so.
     yield from scene.beside(invented.proof(), Node(tree(fake)), scene.publish(), FORKED, limit=ONE_SOURCE)
 
@@ -217,7 +219,7 @@ def a_log_repeats_an_entry_on_a_later_day() -> Attempts:
     forge(scene.log, won.fact, days_later=1)
     scene.publish()
     node = liar(scene.world, branch_of(scene.log))
-    yield scene.attempt(won.proof(), [node], VERIFIED, says="logged on 2026-09-04")
+    yield scene.attempt(won.proof(), [node] * 2, VERIFIED, says="logged on 2026-09-04")
 
 
 def a_node_leaves_out_the_card_of_the_key_that_signed_a_file() -> Attempts:

@@ -146,7 +146,9 @@ def an_expelled_witness_certifies_an_award() -> Attempts:
         yield scene.attempt(proof, zipped(short), INCOMPLETE, trust=trust)
     yield scene.attempt(zipped(tree(fake)), None, VERIFIED, trust=scene.ledger_id, limit=FOUNDERS)
     yield scene.attempt(proof, zipped(short), VERIFIED, trust=scene.ledger_id, limit=FOUNDERS)
-    yield scene.attempt(proof, [Node(short)], VERIFIED, trust=scene.invitation(2), limit=ONE_NODE)
+    yield scene.attempt(
+        proof, [Node(short)], VERIFIED, trust=scene.invitation(2), limit="is reported by http"
+    )
     yield from scene.beside(proof, Node(tree(fake)), scene.publish(), FORKED)
 
 
@@ -171,7 +173,7 @@ def a_source_adds_a_roster_that_no_agency_has_signed() -> Attempts:
         "roster/2.note": other.world.sign_roster(draft, ["puppet"]),
     }
     yield scene.attempt(won.proof(), zipped(files), FAILED)
-    yield scene.attempt(won.proof(), [Node(scene.publish()), Node(files)], VERIFIED, says=ONE_NODE)
+    yield from scene.beside(won.proof(), Node(files), scene.publish(), VERIFIED)
 
 
 def a_node_leaves_out_the_adopt_of_a_larger_roster() -> Attempts:
@@ -182,4 +184,4 @@ def a_node_leaves_out_the_adopt_of_a_larger_roster() -> Attempts:
     certify(scene.log, ALL)
     hiding = liar(scene.world, branch_of(scene.log, without=[waiting.receipt.index - 1]))
     yield from scene.beside(waiting.proof(), hiding, files, INCOMPLETE)
-    yield scene.attempt(waiting.proof(), [hiding], VERIFIED, limit=ONE_NODE)
+    yield scene.attempt(waiting.proof(), [hiding], INCOMPLETE, limit=ONE_NODE)

@@ -18,7 +18,7 @@ from tests.support.memory_ledger import Files
 
 pytestmark = pytest.mark.slow
 
-AFTER_END = "whether it was withdrawn after the log of district ended"
+AFTER_END = "A vote has ended the log of district, and later entries may be cut off"
 
 
 @pytest.fixture
@@ -66,7 +66,8 @@ def test_a_withdrawal_beyond_the_voted_end_keeps_the_log_from_being_complete(doo
     work(longer)
     expel(scene.log)
     for verdict in verdicts(doors, scene, won, scene.publish(longer)):
-        assert closing_days(verdict) == [] and AFTER_END in verdict["unchecked"]
+        assert (verdict["exit_code"], closing_days(verdict)) == (3, [])
+        assert AFTER_END in verdict["problems"][0]["text"]
 
 
 def test_a_copy_without_the_end_of_the_log_proves_nothing(doors: Doors) -> None:
@@ -88,7 +89,8 @@ def test_the_other_side_of_a_fork_keeps_the_log_from_being_complete(doors: Doors
     scene.record()
     expel(scene.log)
     for verdict in verdicts(doors, scene, won, tree(scene.log, rival, shared=len(rival.leaves) - 1)):
-        assert closing_days(verdict) == [] and AFTER_END in verdict["unchecked"]
+        assert (verdict["exit_code"], closing_days(verdict)) == (3, [])
+        assert AFTER_END in verdict["problems"][0]["text"]
 
 
 def test_closing_does_not_clear_a_stolen_key_s_record(doors: Doors) -> None:

@@ -10,15 +10,25 @@ import pytest
 from ledger.governance.roster import parse_roster
 from ledger.tlog.merkle import EMPTY_ROOT
 from node.admin.membership.log_ends import voting_on
+from node.records.sync.all_clear import AllClear
 from node.service.agency_files import AgencyFiles
 from node.service.health import status_findings
 from pledger.protocol.messages import ProblemDocument
 from pledger.protocol.status import parse_status
 from tests.support.agencies import Agency, Nodes, wait_for
 from tests.support.memory_ledger import key
-from tests.support.operator_commands import accept, answer_to, ask, founded, public, say, write_secret
+from tests.support.operator_commands import (
+    accept,
+    adopted_format,
+    answer_to,
+    ask,
+    founded,
+    public,
+    say,
+    write_secret,
+)
 from tests.support.remedies import ending
-from tests.support.rest import at_rest
+from tests.support.rest import at_rest, is_cleared
 
 pytestmark = pytest.mark.slow
 Three = Mapping[str, Agency]
@@ -158,6 +168,30 @@ def test_a_leaver_waits_for_its_certificate(
         assert "not certified yet" in roster(three["sport"], "leave", code=3)
     nodes.serve(three["centre"])
     assert "certified to its end" in roster(three["sport"], "leave")
+
+
+def test_a_leaver_waits_for_its_all_clear(
+    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    three = founded(tmp_path, ("centre", "district", "sport"), format=3)
+    at_rest([nodes.serve(agency) for agency in three.values()])
+    sport = three["sport"]
+    assert "To hold that vote first" in roster(sport, "leave")
+    roster(sport, "resume")
+    with monkeypatch.context() as patch:
+        patch.setattr(AllClear, "advance", lambda *_: False)
+        patch.setattr("node.admin.membership.log_ends.CERTIFIED_S", 0)
+        draft(three["centre"])
+        for agency in three.values():
+            sign(agency)
+        post(three["centre"], *(f"{name}.sig" for name in three))
+        wait_for(lambda: adopted_format(sport) == 4, "the node to adopt the roster")
+        said = roster(sport, "leave", code=3)
+        assert "lacks its all-clear" in said and "INCOMPLETE for marks from before the vote" in said
+        assert not is_paused(sport)
+    assert "certified to its end" in roster(sport, "leave")
+    assert is_cleared(sport)
 
 
 def test_an_honest_change_of_the_root_key_loses_nothing(three: Three, nodes: Nodes, tmp_path: Path) -> None:
