@@ -1,6 +1,7 @@
 """Two agencies and a school's clerk in one folder, who type commands by a clock that the caller sets."""
 
 import datetime
+import shlex
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -84,6 +85,22 @@ class People:
         """Let the clerk record a prize of today."""
         fields = (f"title={title}", "result=Silver", f"date={options.now().date()}")
         return self.ask("append", "contest_award", *fields, "--pupil", pupil, *more)
+
+
+def vote(people: People, draft: str, sign: str, post: str) -> str:
+    """Type the three commands of a vote, with the placeholders filled in; return what the draft says."""
+
+    def typed(command: str, agency: str) -> str:
+        return people.user.say(*shlex.split(command)[1:], "--dir", people.folder / agency)
+
+    told = typed(draft, "district")
+    for agency in AGENCIES:
+        key = people.folder / agency / "keys/root.key"
+        typed(sign.replace("KEYFILE", str(key)).replace("AGENCY", agency) + " --yes", agency)
+    typed(post.replace("AGENCY.sig", " ".join(f"{agency}.sig" for agency in AGENCIES)), "district")
+    for path in (*people.folder.glob("*.sig"), people.folder / "next.json"):
+        path.unlink()
+    return told
 
 
 @contextmanager

@@ -1,12 +1,11 @@
 """A ledger of an earlier release gets other scripts and old dates by the vote that its refusals name."""
 
 import re
-import shlex
 from pathlib import Path
 
 import pytest
 
-from tests.releases.people import AGENCIES, People
+from tests.releases.people import vote
 from tests.releases.release import BEFORE_FORMAT_4, Release
 from tests.support.agencies import wait_for
 
@@ -24,22 +23,6 @@ number = "1"
 date = 2001-01-01
 article = "s. 1"
 """
-
-
-def vote(people: People, draft: str, sign: str, post: str) -> str:
-    """Type the three commands of a vote, with the placeholders filled in; return what the draft says."""
-
-    def typed(command: str, agency: str) -> str:
-        return people.user.say(*shlex.split(command)[1:], "--dir", people.folder / agency)
-
-    told = typed(draft, "district")
-    for agency in AGENCIES:
-        key = people.folder / agency / "keys/root.key"
-        typed(sign.replace("KEYFILE", str(key)).replace("AGENCY", agency) + " --yes", agency)
-    typed(post.replace("AGENCY.sig", " ".join(f"{agency}.sig" for agency in AGENCIES)), "district")
-    for path in (*people.folder.glob("*.sig"), people.folder / "next.json"):
-        path.unlink()
-    return told
 
 
 @pytest.mark.parametrize("release", [BEFORE_FORMAT_4[0], BEFORE_FORMAT_4[-1]], ids=str)
