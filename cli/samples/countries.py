@@ -35,7 +35,7 @@ class Country(NamedTuple):
     contest: str
     """A contest that this pupil wins during the demonstration."""
     newcomer: str
-    """The name of the pupils who are enrolled on the two sides of a fork."""
+    """The name of the pupil who is enrolled on one side of a fork."""
     spare_sample: str
     """A list that the visitor can import in the office."""
 

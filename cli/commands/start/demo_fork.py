@@ -1,6 +1,7 @@
 """Forks a log of the demonstration as it happens in real life: a node is cloned, and both copies record."""
 
 import contextlib
+import csv
 import secrets
 import shlex
 import shutil
@@ -12,8 +13,9 @@ from cli.commands.start.demo_run import CLONE, DemoRun, wait_until_certified
 from cli.samples.countries import AGENCIES
 from cli.terminal.options import now
 from ledger.errors import LedgerError
-from node.directory.config import FILE_NAME, with_address
+from node.directory.config import FILE_NAME, load_config, with_address
 from node.directory.stored_passphrase import stored_passphrase_path
+from node.service.agency_files import AgencyFiles
 from pledger.base.files import format_toml, is_present, replace_file
 from pledger.errors import Usage
 from pledger.workspace.store.folder import open_workspace, save_settings
@@ -26,6 +28,8 @@ class CausedFork:
     origin: str
     records: int
     """The number of records in the two new entries."""
+    award: str
+    """The id of the award that the first clerk recorded at the clone. A repair will move it."""
 
 
 def fork_by_clone(run: DemoRun, agency: str) -> CausedFork:
@@ -37,21 +41,31 @@ def fork_by_clone(run: DemoRun, agency: str) -> CausedFork:
         if not run.status(name).is_sequencing:
             raise Usage("the node of {agency} does not record: type pledger repair --dir {agency}", name)
     origin = run.status(agency).origin
-    local_id = f"new-{secrets.token_hex(2)}"
+    suffix = secrets.token_hex(2)  # a visitor may fork the same log again
     wait_until_certified(run, {})
     # The copies take turns, so that neither hears of the other before it has recorded.
     with _stopped(run, agency):
         _copy_folder(run, agency)
-        with _clone_running(run), _sending_to_clone(run, f"{agency}-clerk-2"):
+        with _clone_running(run), _sending_to_clone(run, f"{agency}-clerk"):
             run.wait(lambda: run.status(CLONE).is_sequencing)
-            at_clone = _enrol(run, f"{local_id}-a", f"{agency}-clerk-2")
-    at_node = _enrol(run, f"{local_id}-b", f"{agency}-clerk")
-    run.tell(f"{agency}: its node was cloned, and each copy enrolled a different pupil")
+            at_clone = _record_award(run, agency, f"{run.country.contest} {suffix}")
+    at_node = _enrol(run, f"new-{suffix}", f"{agency}-clerk-2")
+    run.tell(f"{agency}: its node was cloned; the clone recorded an award, and the node a new pupil")
     wait_until_certified(run, {agency: at_node["entries"][0]["index"] + 1})
     with _clone_running(run):
         run.wait(lambda: all(_has_proof(run, name, origin) for name in AGENCIES))
     run.tell(f"gossip brought both histories of {origin} to every node: the fork is proven")
-    return CausedFork(origin=origin, records=at_clone["recorded"] + at_node["recorded"])
+    records = at_clone["recorded"] + at_node["recorded"]
+    [award] = at_clone["entries"][0]["records"]
+    return CausedFork(origin=origin, records=records, award=award[:16])
+
+
+def wait_for_all_clear(run: DemoRun, agency: str, origin: str) -> int:
+    """Wait until a repaired log has the all-clear, before which no moved record passes; return its size."""
+    run.wait(lambda: run.status(agency).origin == origin)
+    run.wait(lambda: run.status(agency).all_clear is None)
+    with AgencyFiles(load_config(run.directory / agency)) as files:  # a status shows only what is published
+        return files.state.size
 
 
 def resend_as_colleagues(run: DemoRun, agency: str) -> None:
@@ -113,6 +127,14 @@ def _sending_to_clone(run: DemoRun, home: str) -> Iterator[None]:
         yield
     finally:
         set_url(usual)
+
+
+def _record_award(run: DemoRun, agency: str, title: str) -> dict[str, Any]:
+    """Let an agency's first clerk record an award of the last pupil in the class list; return the answer."""
+    class_list = run.country.folder / f"{run.country.schools[agency].samples[0]}.csv"
+    *_, pupil = csv.DictReader(class_list.read_text("utf-8").replace(";", ",").splitlines())
+    fields = f"title={shlex.quote(title)} level=school result=Gold date={now().date()}"
+    return run.pledger(f"append contest_award {fields} --pupil {pupil['local_id']} --home {agency}-clerk")
 
 
 def _enrol(run: DemoRun, local_id: str, home: str) -> dict[str, Any]:

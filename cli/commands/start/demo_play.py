@@ -120,8 +120,8 @@ def fork() -> None:
         raise Usage("the demo cannot fork this log: {problem}", value["error"])
     output.show(
         value,
-        f"The node of {agency} was cloned, and each copy enrolled a different pupil.",
-        "Your workspace signed at the node, and a colleague's at the clone.",
+        f"The node of {agency} was cloned. A colleague enrolled a pupil at the node.",
+        f"Your workspace recorded an award at the clone: {value['award']}",
         "Gossip has brought the proof to all three nodes. The clone is stopped.",
         "Next: pledger verify, then pledger repair",
     )
