@@ -10,7 +10,7 @@ import pytest
 
 from node.store.status_files import SCRUB_FILE, ScrubNote, write_note
 from tests.support.agencies import Agency, found_agencies
-from tools.bench import family_visit, libsodium, report, summary
+from tools.bench import all_clear, family_visit, libsodium, report, summary
 from tools.bench.__main__ import OWN_TABLES
 from tools.bench.measuring import Measurement, Result, measure
 from tools.bench.peers.__main__ import SERVER_TABLES
@@ -95,6 +95,16 @@ def test_a_familys_visit_has_the_median_of_each_side() -> None:
     rounds = [[{"KB": earlier}, {"KB": now}] for earlier, now in ((450, 900), (452, 202), (700, 200))]
     lines = family_visit.table("0.7.0", rounds).splitlines()
     assert (lines[0], lines[2]) == ("| cost | 0.7.0 | now |", "| KB | 452 | 202 |")
+
+
+@pytest.mark.slow
+def test_both_passes_before_an_all_clear_are_measured(tmp_path: Path) -> None:
+    """An append or a visit that fails meanwhile ends the benchmark."""
+    all_clear.prepare(tmp_path, "quick")
+    with without_scrubs(tmp_path), closing(all_clear.works(tmp_path, "quick")) as works:
+        names = [measure(work, "quick").work.name for work in works]
+    events = [name.partition(",")[0] for name in names if name.endswith("until the all-clear")]
+    assert events == ["the vote", "a repair"]
 
 
 def test_the_document_has_one_place_for_each_table_that_a_benchmark_writes() -> None:

@@ -21,8 +21,8 @@ from tools.bench.libsodium import CORES
 from tools.bench.measuring import Result, Size, compile_packages, scratch_folder
 from tools.bench.scrubs import without_scrubs
 
-OWN_TABLES = ("region", "old_school", "country", "partners", "work_papers")
-"""The parts with a table of their own: a region, a school, a country, replicas, and an auditor's workbook."""
+OWN_TABLES = ("region", "old_school", "country", "partners", "all_clear", "work_papers")
+"""The parts with a table of their own in PERFORMANCE.md."""
 PARTS = (
     *OWN_TABLES,
     "importing",

@@ -14,6 +14,7 @@ from pathlib import Path
 from ledger import codec
 from ledger.crypto import SigningKey
 from ledger.entry import DOMAIN
+from ledger.governance.roster import LATEST_FORMAT
 from ledger.log.chain import extend
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, range_at
@@ -35,9 +36,11 @@ _NOISE_BYTES = 264
 """Size of the leaf of a private entry."""
 
 
-def reopened(folder: Path, names: Sequence[str] = ("district",)) -> dict[str, Agency]:
+def reopened(
+    folder: Path, names: Sequence[str] = ("district",), *, format: int = LATEST_FORMAT
+) -> dict[str, Agency]:
     """Return the agencies that `found_agencies` has made in a folder, perhaps in another process."""
-    world = World(names, opened=False)
+    world = World(names, opened=False, format=format)
     ports = {name: load_config(folder / name).port for name in names}
     return {name: Agency(world, name, folder / name, port) for name, port in ports.items()}
 
