@@ -190,16 +190,17 @@ def edits() -> Attempts:
 
 
 def excerpts() -> Attempts:
-    """Let a node change each part of its excerpt. Beside an honest node, that must change no verdict."""
+    """Let a node change each part of its excerpt. Beside two honest nodes, that must change no verdict."""
     for story in _RETOLD:
         *_, last = tell(story)
         first, second, *_ = last.logs
+        expected = None if story is eras.an_agency_has_left else last.expected  # it has no third node
         excerpt = first.excerpt(*questions_about([parse_claim(last.target)]))
         for number, (how, lie) in enumerate(Editor([excerpt]).edits(excerpt, _EXCERPT_STEPS_MAX)):
             liar = Node(first.files, lie)
             name = f"{last.name}: {how}"
             nodes = [liar, second, second] if number % 2 else [second, liar, second]
-            yield replace(last, name=name, logs=nodes, says="")
+            yield replace(last, name=name, logs=nodes, expected=expected, says="")
             limit = ONE_NODE if last.truth.stolen else ""
             yield replace(last, name=f"{name}, alone", logs=[liar], expected=None, says="", limit=limit)
 

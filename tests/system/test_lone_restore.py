@@ -165,8 +165,9 @@ def test_a_restored_node_vouches_for_nothing_before_its_era(district: District) 
     district.restore_stopped()
     (district.agency.directory / ERA_FILE).unlink()
     district.nodes.serve(district.agency)
+    options = ("--ledger", district.agency.invitation, "--from", district.agency.url)
     for name in ("Chess", "saved", "sample.zip"):
-        said = say("verify", district.folder / name, "--ledger", district.agency.invitation, code=3)
+        said = say("verify", district.folder / name, *options, code=3)
         assert "cannot tell yet whether a record was withdrawn" in flat(said)
     assert district.list_status() == 503
 

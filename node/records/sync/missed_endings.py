@@ -18,6 +18,8 @@ from node.records.store.record_stores import RecordStores
 
 type Rows = Sequence[tuple[int, bytes, bytes]]
 """The place, the hash and the entry's id of some stored records."""
+MOVED_A_STEP = 8
+"""Most moved records that a step judges. For each of them it may decrypt a whole portfolio."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,19 +41,19 @@ class MissedEndings:
         """
         return self._read(f"moved {version} {moved.revision().hex()}", partial(self._note_displaced, moved))
 
-    def _read(self, name: str, handle: Callable[[Rows], None], *, is_once: bool = False) -> bool:
-        """Hand over the next records of a pass; return False if there are none."""
+    def _read(self, name: str, handle: Callable[[Rows], Rows], *, is_once: bool = False) -> bool:
+        """Hand over the next records of a pass, if there are any. ``handle`` returns those that are done."""
         bodies = self.stores.bodies
         start, is_over = bodies.retention.checked(name) or (0, 0)
         if is_over:
             return False
         if rows := bodies.places.records_from(start):
-            handle(rows)
+            rows = handle(rows)
         if rows or is_once:
             bodies.retention.note_checked(name, rows[-1][0] + 1 if rows else start, int(not rows))
         return bool(rows)
 
-    def _note_earlier(self, rows: Rows) -> None:
+    def _note_earlier(self, rows: Rows) -> Rows:
         """Store what today's format stores with a record. One that staff wrote may be destroyed by now."""
         bodies = self.stores.bodies
         erased = bodies.eraser.erased_among([name for _, name, _ in rows])
@@ -68,11 +70,15 @@ class MissedEndings:
             bodies.endings.put(secrets, {})
             bodies.endings.note_erased(secrets)
             self.endings.note([record for _, name, _ in rows if (record := bodies.record(name))])
+        return rows
 
-    def _note_displaced(self, moved: MovedRecords, rows: Rows) -> None:
+    def _note_displaced(self, moved: MovedRecords, rows: Rows) -> Rows:
         """End the moved records that their portfolios lack, as the node itself treats them."""
         logged = self.endings.log.find_each({entry_id for _, _, entry_id in rows})
         entry_ids = moved.in_earlier_eras({name for name, entry in logged.items() if entry.place.era > 1})
+        indexes = [index for index, (_, _, entry_id) in enumerate(rows) if entry_id in entry_ids]
+        if len(indexes) > MOVED_A_STEP:
+            rows = rows[: indexes[MOVED_A_STEP]]
         held = (self.stores.held(name) for _, name, entry_id in rows if entry_id in entry_ids)
         states_of = cache(lambda pseudonym: self.portfolios.states(self.portfolios.of(pseudonym)))
         causes = dict[bytes, Cause]()
@@ -83,3 +89,4 @@ class MissedEndings:
         if causes:
             with self.stores.database.transaction():
                 self.stores.bodies.endings.put({}, causes)
+        return rows

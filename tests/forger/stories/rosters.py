@@ -147,7 +147,7 @@ def an_expelled_witness_certifies_an_award() -> Attempts:
     yield scene.attempt(zipped(tree(fake)), None, VERIFIED, trust=scene.ledger_id, limit=FOUNDERS)
     yield scene.attempt(proof, zipped(short), VERIFIED, trust=scene.ledger_id, limit=FOUNDERS)
     yield scene.attempt(
-        proof, [Node(short)], VERIFIED, trust=scene.invitation(2), limit="is reported by http"
+        proof, [Node(short)], VERIFIED, trust=scene.invitation(2), limit="is reported by the server at"
     )
     yield from scene.beside(proof, Node(tree(fake)), scene.publish(), FORKED)
 
