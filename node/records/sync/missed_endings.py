@@ -47,7 +47,8 @@ class MissedEndings:
         start, is_over = bodies.retention.checked(name) or (0, 0)
         if is_over:
             return False
-        if rows := bodies.places.records_from(start):
+        rows: Rows = bodies.places.records_from(start)
+        if rows:
             rows = handle(rows)
         if rows or is_once:
             bodies.retention.note_checked(name, rows[-1][0] + 1 if rows else start, int(not rows))
