@@ -12,6 +12,7 @@ from pathlib import Path
 from tests.lives.model import DAYS_TO_ERASE, Erasure, Model, Pupil, Version
 from tests.lives.observers.everybody import ways_of_others, ways_of_staff
 from tests.lives.observers.office import Office
+from tests.lives.observers.outsider import Outsider
 from tests.lives.observers.way import Outcome, Way
 from tests.lives.school import DIPLOMA, LICENCE, SORTS, School, open_school
 from tests.lives.table import CHANGES
@@ -216,7 +217,7 @@ class Life:
         self._check_no_erasure_is_near()
         self._tell("the node is backed up")
         saved = set(self._school.handed_out)
-        with self._school.node_losing():
+        with self._school.node_losing(self._check_no_ended_file_passes, self._sampling.getrandbits(32)):
             self._take_first_possible([*self._random.sample(["withdraw", "correct"], 2), "record"])
             self._tell("the node is restored")
         self._lost_awards |= self._school.handed_out.keys() - saved
@@ -338,6 +339,13 @@ class Life:
         school.check_no_internal_error()
         self._compared_on = date.today()
         self._checked = {version.record.id: version.state for version in versions}
+
+    def _check_no_ended_file_passes(self) -> None:
+        """This has to hold at any time, also while the node waits for lost work."""
+        ways = [way for way in Outsider(self._school).ways() if way.use in ("file", "link")]
+        for version in (one for one in self._model.versions if one.has_ended):
+            for way in (way for way in ways if self._can_observe(version, way)):
+                assert way.attempt(version.record).cell != "0", f"{_name_of(version)} passes {way.name}"
 
     def _can_observe(self, version: Version, way: Way) -> bool:
         handed_out = self._school.handed_out.get(version.record.id)

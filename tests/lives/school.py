@@ -1,8 +1,9 @@
 """A school at a real node, and all that can happen to its records. Nothing here knows what should follow."""
 
 import os
+import random
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from datetime import date
@@ -27,7 +28,7 @@ from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.operator_commands import ask, back_up, destroy_left_overs, founded
 from tests.support.programs import FIRST_DAY, NOTICE, TERM, program_of
 from tests.support.pupil_changes import refile
-from tests.support.rest import at_rest
+from tests.support.rest import at_rest, wait_cleared
 from tests.support.school_staff import introduce
 
 MARK = "subject_result"
@@ -312,15 +313,20 @@ class School:
         self.wait_until_published()
 
     @contextmanager
-    def node_losing(self) -> Iterator[None]:
-        """Back up the node, and restore that backup after the block. Then all computers resend."""
+    def node_losing(self, watch: Callable[[], object] = lambda: None, seed: int = 0) -> Iterator[None]:
+        """Back up the node, and restore that backup after the block. Then all computers resend.
+
+        The seed chooses their order, and ``watch`` is called before each.
+        """
         restore = back_up(self.agency, self.new_path())
         yield
         with self.node_off():
             ask(*restore)
             destroy_left_overs(self.agency)
-        for computer in self._staff:
+        for computer in random.Random(seed).sample(self._staff, len(self._staff)):
+            watch()
             computer.type("outbox", "send")
+        wait_cleared(self.agency)
 
     def resume_links(self, pupil: str) -> None:
         """Let a family confirm the links that a loss has paused."""
