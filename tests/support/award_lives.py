@@ -1,17 +1,17 @@
-"""Lets ordinary events happen to a district's awards, and knows what an outsider must read after each.
+"""Lets ordinary events happen to a district's awards and marks, and notes what has truly become of each.
 
-Three real nodes run. Nobody lies, and after a loss a school's computer reconnects only when it has to.
+One real node runs, or three. Nobody lies, and after a loss a computer reconnects only when it is told to.
 """
 
 import json
 import re
 import shutil
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import date
 from itertools import count
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 import pytest
 from click.testing import CliRunner
@@ -21,7 +21,7 @@ from cli.main import pledger as program
 from ledger.proofs.claim import parse_claim
 from node.service.agency_files import AgencyFiles, card_in_force
 from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
-from tests.support.clerks import clerk_of
+from tests.support.clerks import Clerk, clerk_of, exchange
 from tests.support.family_slips import slips_of
 from tests.support.memory_ledger import key
 from tests.support.moved_clock import MovedClock
@@ -35,26 +35,50 @@ from tests.support.operator_commands import (
     say,
     write_secret,
 )
-from tests.support.programs import CLASS, program_of
+from tests.support.postgres_server import PostgresServer
+from tests.support.programs import program_of
 from tests.support.rest import at_rest, wait_published
 
 SCHOOLS = ("oak", "ash")
-KEPT_DAYS = 3652
-"""The retention period of an award."""
+"""Each school's first computer has the school's name."""
+AWARD = "contest_award"
+MARK = "subject_result"
+KEPT_DAYS = {AWARD: 3652, MARK: 7305}
+"""The retention periods."""
+
+type Whereabouts = Literal["here", "gone", "revoked"]
+"""A computer that is gone never connects again, but its key keeps its rights."""
 
 
 @dataclass(kw_only=True)
-class Award:
+class Deed:
+    """Something that a computer has done or was given: a record, a withdrawal, a correction or a grant."""
+
+    computer: str
+    is_saved: bool = False
+    """Whether it is older than the newest backup."""
+    is_lost: bool = False
+    """Whether a lone agency's restore has ever lost it."""
+    is_copied: bool = False
+    """Whether a file has brought it to the school's first computer."""
+
+
+@dataclass(kw_only=True)
+class Proof:
     """A file that a pupil holds, and what has truly become of its record."""
 
     file: Path
     record_id: str
-    school: str
+    kind: str
     pupil: str
     made_on: date
-    origin: str
-    """The era of the log in which it was recorded."""
+    recorded: Deed
+    replaces: Proof | None = None
     ending: str = ""
+    ended: Deed | None = None
+    """The withdrawal or the correction."""
+    may_lack_ending: bool = False
+    """Whether the log may lack the record's ending until the all-clear."""
     may_be_moved: bool = False
     """Whether it was recorded on a branch that a repair has closed."""
     has_rejected_key: bool = False
@@ -62,82 +86,183 @@ class Award:
 
     @property
     def has_expired(self) -> bool:
-        return (date.today() - self.made_on).days > KEPT_DAYS
+        return (date.today() - self.made_on).days > KEPT_DAYS[self.kind]
+
+
+@dataclass(kw_only=True)
+class Staff:
+    """A clerk with her computer."""
+
+    clerk: Clerk
+    school: str
+    granted: Deed
+    state: Whereabouts = "here"
+    has_left_revoked: bool = False
+    """Whether her key was revoked on the day when she left."""
+    is_given_up: bool = False
 
 
 class Verdict(NamedTuple):
-    """The answer of ``pledger verify``. A file that is not proven has no fate and no origin."""
+    """The answer of ``pledger verify``. A file that is not proven has no fate."""
 
     exit_code: int
     fate: str | None
-    origin: str | None
     report: dict[str, Any]
 
 
 class District:
-    """An agency with two schools. Each public method is an event, or a part of one."""
+    """An agency with two schools. Each public method is an event, or a part of one.
 
-    def __init__(self, folder: Path, nodes: Nodes, patch: pytest.MonkeyPatch) -> None:
+    ``watch`` is called in the middle of an accident, as soon as an outsider can ask again.
+    """
+
+    def __init__(
+        self,
+        folder: Path,
+        nodes: Nodes,
+        patch: pytest.MonkeyPatch,
+        *,
+        is_alone: bool = False,
+        format: int | None = None,
+        postgres: PostgresServer | None = None,
+    ) -> None:
         self.folder = folder
         self.nodes = nodes
-        self.awards = list[Award]()
+        self.is_alone = is_alone
+        self.has_old_format = format is not None
+        self.proofs = list[Proof]()
+        self.staff = dict[str, Staff]()
+        self.watch: Callable[[], object] = lambda: None
+        self._deeds = list[Deed]()
         self._numbers = count()
-        self._newcomers = iter(CLASS)
-        self.own, *self.others = founded(folder, ("district", "centre", "sport")).values()
+        self._postgres = postgres
+        names = ("district",) if is_alone else ("district", "centre", "sport")
+        self.own, *self.others = founded(folder, names, format=format).values()
         self._here = ("--dir", self.own.directory)
         self._root_key = shutil.copy(self.own.directory / "keys" / "root.key", folder / "root.key")
         self._settings = (self.own.directory / "node.toml").read_text()
+        if postgres:
+            postgres.keep(self.own.directory)
         for agency in (self.own, *self.others):
             nodes.serve(agency)
         at_rest(nodes)
         self._clock = MovedClock(patch, self.own, nodes, *self.others)
         at_rest(nodes)
-        self._grant()
-        self.clerks = {school: clerk_of(self.own, folder / school, school, unit=school) for school in SCHOOLS}
+        for school in SCHOOLS:
+            self._employ(school, school)
         self.back_up()
 
-    def verdict(self, award: Award, number: int = 0) -> Verdict:
+    @property
+    def handed_out(self) -> list[Proof]:
+        """The records that have a file."""
+        return [proof for proof in self.proofs if proof.file.exists()]
+
+    def verdict(self, proof: Proof, number: int = 0) -> Verdict:
         """Return what an outsider reads. The number chooses the running node whose invitation she has."""
         invitations = [node.agency.invitation for node in sorted(self.nodes, key=lambda one: one.agency.name)]
         invitation = invitations[number % len(invitations)]
-        done = CliRunner().invoke(program, ["verify", str(award.file), "--ledger", invitation, "--json"])
+        done = CliRunner().invoke(program, ["verify", str(proof.file), "--ledger", invitation, "--json"])
         report = json.loads(done.stdout)
         [proven] = report.get("proven") or [{}]
-        return Verdict(done.exit_code, proven.get("fate"), proven.get("origin"), report)
+        return Verdict(done.exit_code, proven.get("fate"), report)
 
     # The schools and the families
 
-    def record(self, school: str) -> Award:
-        """Enrol a pupil, and record an award."""
+    def enrol(self, computer: str) -> str:
+        """Enrol a pupil, and return the local id."""
+        pupil = f"p{next(self._numbers)}"
+        newcomer = pledger.Newcomer(pupil, f"Robin {pupil}", "10A", since=date.today(), how="new")
+        notice = pledger.Notice(b"What is recorded", shown_on=date.today())
+        self._program(computer).enrol(newcomer, notice=notice)
+        return pupil
+
+    def record(self, computer: str, kind: str = AWARD, pupil: str = "") -> Proof:
+        """Record the same fact as always, by default of a new pupil."""
+        pupil = pupil or self.enrol(computer)
         today = date.today()
-        newcomer = replace(next(self._newcomers), since=today)
-        pupil = newcomer.pupil
-        workspace = self._program(school)
-        workspace.enrol(newcomer, notice=pledger.Notice(b"What is recorded", shown_on=today))
-        fields = {"title": "Chess", "result": "Gold", "date": today}
-        return self._hand_out(workspace.append(pledger.Fact(pupil, "contest_award", fields)), school, pupil)
+        fields: dict[str, Any] = {"title": "Chess", "result": "Gold", "date": today}
+        if kind == MARK:
+            year = today.year - (today.month < 9)
+            term = {"school_year": f"{year}/{year + 1}", "term": "q1", "result_type": "term"}
+            fields = {**term, "subject_title": "Алгебра", "scale": "ru5", "value": "5"}
+        result = self._program(computer).append(pledger.Fact(pupil, kind, fields))
+        return self._hand_out(result, self._deed(computer), kind, pupil)
 
-    def withdraw(self, award: Award) -> None:
-        assert self._program(award.school).withdraw(award.record_id, reason="decision_changed").records
-        award.ending = "withdrawn"
+    def withdraw(self, proof: Proof, computer: str) -> None:
+        assert self._program(computer).withdraw(proof.record_id, reason="decision_changed").records
+        self._end(proof, "withdrawn", self._deed(computer))
 
-    def correct(self, award: Award) -> None:
+    def correct(self, proof: Proof, computer: str) -> None:
         fields = {"result": f"Place {next(self._numbers)}"}
-        result = self._program(award.school).correct(award.record_id, fields, reason="entered_in_error")
-        award.ending = "corrected"
-        self._hand_out(result, award.school, award.pupil)
+        if proof.kind == MARK:
+            fields = {"value": "43"[_count_earlier(proof) % 2]}
+        result = self._program(computer).correct(proof.record_id, fields, reason="entered_in_error")
+        deed = self._deed(computer)
+        self._end(proof, "corrected", deed)
+        self._hand_out(result, deed, proof.kind, proof.pupil).replaces = proof
 
-    def erase(self, award: Award) -> None:
-        """Let the family ask for the erasure, and wait until it is due."""
-        if self.own.status()["condition"]["schools_waiting"]:  # since a loss, which pauses erasures
-            for clerk in self.clerks.values():
-                clerk.type("outbox", "send")
-            self.pass_days(1)
-        [slip] = slips_of(self.clerks[award.school], award.pupil)
-        slip.open().ask("erase", {"kinds": ["contest_award"], "period": ""})
+    def erase(self, proof: Proof) -> None:
+        """Let the family ask for the erasure of a kind, and wait until it is due.
+
+        Do nothing while the school waits after a loss, which pauses erasures.
+        """
+        if self._is_school_waiting:
+            return
+        self.pass_days(1)  # what is signed on the day of a loss is paused
+        [slip] = slips_of(self.staff[proof.recorded.computer].clerk, proof.pupil)
+        slip.open().ask("erase", {"kinds": [proof.kind], "period": ""})
         for days in (8, 1, 1, 1):  # a node that was off gives the family two more days
             self.pass_days(days)
-        award.ending = "erased"
+        self._end(proof, "erased")
+
+    # The computers
+
+    def hire(self, school: str) -> str:
+        """Give a school another clerk, and return the name of her computer."""
+        name = f"{school}-{next(self._numbers)}"
+        self._employ(name, school)
+        return name
+
+    def hand_over(self, giver: str, taker: str) -> None:
+        """Bring a colleague all names and records in a file."""
+        exchange(self.staff[giver].clerk, self.staff[taker].clerk)
+        for deed in self._deeds:
+            deed.is_copied |= deed.computer == giver and taker in SCHOOLS
+
+    def connect(self, computer: str) -> None:
+        """Let a computer resend. If a restore has lost its grant, the operator repeats that only now."""
+        member = self.staff[computer]
+        if member.granted.is_lost:
+            self._grant(computer)
+        member.clerk.type("outbox", "send", code=None)
+
+    def part_with(self, computer: str, state: Whereabouts) -> None:
+        member = self.staff[computer]
+        member.state = state
+        if state == "revoked":
+            member.has_left_revoked = True
+            self.revoke(computer)
+
+    def revoke(self, computer: str) -> None:
+        ask("staff", "revoke", self.staff[computer].clerk.key, "--yes", *self._here)
+        self.staff[computer].state = "revoked"
+
+    def awaited_computers(self) -> set[str]:
+        """Return the computers for which the node tells its operator that it waits."""
+        keys = (self.own.status()["all_clear"] or {}).get("keys", ())
+        return {name for name, member in self.staff.items() if member.clerk.key in keys}
+
+    def give_up(self, computer: str) -> None:
+        member = self.staff[computer]
+        command = ("staff", "give-up", member.clerk.key[:16], "--yes", *self._here)
+        wait_for(lambda: "error" not in ask(*command, code=None), "the doctor's list of awaited keys")
+        member.is_given_up = True
+
+    def is_idle(self, connected: Sequence[str]) -> bool:
+        """Return whether the node has logged the all-clear, or waits for more than these computers."""
+        keys = {self.staff[computer].clerk.key for computer in connected}
+        awaited = self.own.status()["all_clear"]
+        return awaited is None or bool(awaited["entries"] or set(awaited["keys"]) - keys)
 
     # Time
 
@@ -159,7 +284,7 @@ class District:
         registrar = card_in_force(self.own.config()).card.registrar_keys[0].hex()
         ask("agency", "sign", draft, "--root-key", self._root_key, "--registrar", registrar, "-o", card)
         self._own_node.stop()  # a restart loads the new key
-        self.nodes.serve(self.own, is_vouched=len(list(self.nodes)) == 0)
+        self.nodes.serve(self.own, is_vouched=bool(self.others) and not list(self.nodes))
         wait_for(lambda: self.own.status()["is_sequencing"], "the node to record again")
         ask("agency", "post", card, *self._here)
 
@@ -170,23 +295,28 @@ class District:
         if "error" in done:
             registrars = re.findall("[0-9a-f]{64}", done["text"])
             done = ask(*command, *(f"--registrar={name}" for name in registrars))
+        self.watch()
         at_rest(self.nodes)
         with AgencyFiles(self.own.config()) as files:
             known_keys = list(files.state.authority.uses)
-        for award in self.awards:
-            if award.may_be_moved and (signed := parse_claim(award.file.read_bytes()).award):
-                award.has_rejected_key = not any(map(signed.names, known_keys))
+        for proof in self.handed_out:
+            if proof.may_be_moved and (signed := parse_claim(proof.file.read_bytes()).award):
+                proof.has_rejected_key = not any(map(signed.names, known_keys))
         return done
 
     def back_up(self) -> None:
         at_rest(self.nodes)
         self._restore = back_up(self.own, self._new_path("night"))
+        for deed in self._deeds:
+            deed.is_saved = True
 
     def restore(self) -> None:
         """Restore the newest backup."""
         self._stop_own()
         ask(*self._restore)
         destroy_left_overs(self.own)
+        for deed in self._deeds:
+            deed.is_lost |= self.is_alone and not deed.is_saved
         self._start_after_loss()
 
     def rebuild(self) -> None:
@@ -202,6 +332,8 @@ class District:
     def fork(self, on_clone: Callable[[], object], on_original: Callable[[], object]) -> None:
         """Let a clone work and get its entries certified. Then the original works, and sees nobody."""
         self._stop_own()
+        if self._postgres:  # only files are cloned with the folder
+            ask("node", "store", "copy", *self._here)
         original = shutil.copytree(self.own.directory, self._new_path("original"))
         self.nodes.serve(self.own)
         at_rest(self.nodes)
@@ -217,6 +349,7 @@ class District:
         for agency in self.others:
             self.nodes.serve(agency)
         wait_for(lambda: not self.own.status()["is_sequencing"], "the node to notice the fork")
+        self._return_to_postgres()
 
     # The agencies
 
@@ -236,8 +369,10 @@ class District:
             write_secret(path, name, "root")
 
     def vote_without_changes(self) -> None:
+        """This is the upgrade of a ledger in an old format."""
         at_rest(self.nodes)
         self._vote(voters=(self.own, *self.others))
+        self.has_old_format = False
 
     def leave(self) -> None:
         """Leave the ledger in good order, and switch the node off."""
@@ -250,7 +385,7 @@ class District:
         """Pass the next roster. By default only the other agencies vote."""
         voters = voters or self.others
         draft = self._new_path("roster")
-        ask("roster", "draft", "--next", *changes, "--dir", self.others[0].directory, "-o", draft)
+        ask("roster", "draft", "--next", *changes, "--dir", voters[-1].directory, "-o", draft)
         votes = [self._new_path("vote") for _ in voters]
         for agency, vote in zip(voters, votes, strict=True):
             say(
@@ -268,37 +403,68 @@ class District:
             say("agency", "post", draft, *votes, "--dir", agency.directory)
         version = json.loads(draft.read_bytes())["version"]
         wait_for(lambda: {_roster_version(node.agency) for node in self.nodes} == {version}, "the new roster")
+        self.watch()
 
     def _start_after_loss(self) -> None:
-        """Start the node, and repeat the grants, as the manual says."""
+        """Start the node, and repeat the grants, as the manual says. See also `connect`."""
         self.nodes.serve(self.own)
+        self.watch()
         at_rest(self.nodes)
-        self._grant()
+        self._return_to_postgres()
+        for name, member in self.staff.items():
+            is_due = not self.is_alone or (member.state == "gone" and member.granted.is_lost)
+            if is_due and member.state != "revoked":
+                self._grant(name)
 
-    def _grant(self) -> None:
-        for school in SCHOOLS:
-            grant_by_command(self.own, school, "--school", school, "--kinds", "all")
+    def _return_to_postgres(self) -> None:
+        """Move the databases out of the files in which a restore or a fork has left them."""
+        if self._postgres:
+            self._own_node.stop()
+            stores = (f"--{name}-store={self._postgres.new_database()}" for name in ("log", "key"))
+            ask("node", "store", "copy", *stores, *self._here)
+            destroy_left_overs(self.own)
+            self.nodes.serve(self.own)
+            self.watch()
 
-    def _program(self, school: str) -> pledger.Workspace:
-        return program_of(self.clerks[school])
+    def _employ(self, name: str, school: str) -> None:
+        clerk = clerk_of(self.own, self.folder / name, name, unit=school)
+        self.staff[name] = Staff(clerk=clerk, school=school, granted=self._deed(name))
+        self._grant(name)
 
-    def _hand_out(self, result: pledger.Result, school: str, pupil: str) -> Award:
+    def _grant(self, computer: str) -> None:
+        wait_for(lambda: self.own.status()["is_sequencing"], "the node to record")
+        grant_by_command(self.own, computer, "--school", self.staff[computer].school, "--kinds", "all")
+
+    def _program(self, computer: str) -> pledger.Workspace:
+        return program_of(self.staff[computer].clerk)
+
+    def _deed(self, computer: str) -> Deed:
+        self._deeds.append(Deed(computer=computer))
+        return self._deeds[-1]
+
+    def _end(self, proof: Proof, ending: str, deed: Deed | None = None) -> None:
+        proof.ending = ending
+        proof.ended = deed
+        proof.may_lack_ending = proof.kind == MARK and self.has_old_format
+
+    def _hand_out(self, result: pledger.Result, deed: Deed, kind: str, pupil: str) -> Proof:
+        """Note a new record. It gets no file while its school waits for a clerk, which pauses sharing."""
         [record] = result.records
-        award = Award(
-            file=self._new_path("award"),
-            record_id=record.id,
-            school=school,
-            pupil=pupil,
-            made_on=date.today(),
-            origin=self.own.status()["origin"],
+        file = self._new_path("proof")
+        done = self.staff[deed.computer].clerk.type("prove", record.id, "-o", file, code=None)
+        assert done.exit_code == 0 or self._is_school_waiting, done.output
+        self.proofs.append(
+            Proof(file=file, record_id=record.id, kind=kind, pupil=pupil, made_on=date.today(), recorded=deed)
         )
-        self.clerks[school].type("prove", record.id, "-o", award.file)
-        self.awards.append(award)
-        return award
+        return self.proofs[-1]
 
     def _stop_own(self) -> None:
         at_rest(self.nodes)
         self._own_node.stop()
+
+    @property
+    def _is_school_waiting(self) -> bool:
+        return bool(self.own.status()["condition"]["schools_waiting"])
 
     @property
     def _own_node(self) -> ServedNode:
@@ -310,3 +476,7 @@ class District:
 
 def _roster_version(agency: Agency) -> int:
     return agency.status()["condition"]["roster_version"]
+
+
+def _count_earlier(proof: Proof) -> int:
+    return 1 + _count_earlier(proof.replaces) if proof.replaces else 0
