@@ -101,6 +101,8 @@ class LossReport(MapForm, frozen=True, kw_only=True):
     leavers: tuple[Hash, ...] = ()
     """In a ledger of one agency: the keys of the asker's schools that have lost their rights without a theft.
     The log takes their lost entries from nobody."""
+    finished: tuple[Hash, ...] = ()
+    """In such a ledger: the keys from which no lost entry will come, having resent, left or been given up."""
 
 
 class ListedSlip(ListForm, frozen=True, kw_only=True):

@@ -100,6 +100,7 @@ class Staff:
     has_left_revoked: bool = False
     """Whether her key was revoked on the day when she left."""
     is_given_up: bool = False
+    is_told_to_return: bool = False
 
 
 class Verdict(NamedTuple):
@@ -234,7 +235,8 @@ class District:
         member = self.staff[computer]
         if member.granted.is_lost:
             self._grant(computer)
-        member.clerk.type("outbox", "send", code=None)
+        said = member.clerk.type("outbox", "send", code=None).output
+        member.is_told_to_return = "connect once more" in " ".join(said.split())
 
     def part_with(self, computer: str, state: Whereabouts) -> None:
         member = self.staff[computer]

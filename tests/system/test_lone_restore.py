@@ -251,6 +251,22 @@ def test_a_key_whose_grant_is_lost_is_awaited(district: District) -> None:
     assert district.verdicts("Essay", "Chess") == [STANDS, WITHDRAWN]
 
 
+def test_a_withdrawal_waits_for_its_lost_record_until_the_author_is_given_up(district: District) -> None:
+    clerk, newcomer = district.clerk, district.colleague("newcomer")
+    go = district.award("Go", by=newcomer)
+    meet(newcomer, clerk)
+    district.withdraw(go, by=clerk)
+    district.restore()
+    district.deputy.type("outbox", "send")
+    assert f"grant the key {newcomer.key} again" in flat(clerk.type("outbox", "send", code=None).output)
+    district.wait_until_it_waits_for(clerk, newcomer)
+    say("staff", "give-up", newcomer.key, "--yes", *district.here)
+    district.wait_until_it_waits_for(clerk)
+    clerk.type("outbox", "send", code=None)
+    wait_cleared(district.agency)
+    assert district.verdicts("Essay", "Go") == [STANDS, IN_DOUBT]
+
+
 @pytest.mark.parametrize("lost", ["data", ""])
 def test_the_report_of_a_theft_survives_and_the_thiefs_work_is_not_repeated(
     district: District, lost: str

@@ -33,6 +33,8 @@ class UnheardKeys:
     stores: RecordStores
     sequencer: Sequencer
     losses: Losses
+    given_up: dict[bytes, set[bytes]]
+    """By the id of a loss, the keys that the operator has given up. The schools are told of them."""
 
     def find(self, cleared_era: int) -> Steps[list[bytes]]:
         """Return the keys that are awaited because of the losses after the era of the last all-clear."""
@@ -46,7 +48,7 @@ class UnheardKeys:
         grants = _grants_by_key(authority, kept)
         changes = _changes_by_key(entry for entry in kept if entry.era < first_era)
         unheard = []
-        for key in sorted(grants.keys() - self._given_up()):
+        for key in sorted(grants.keys() - self._read_given_up()):
             had_left = key in authority.revoked and authority.revoked[key] < Place(first_era, 0)
             could_sign = not had_left and self._could_sign(grants[key], since)
             # FORMAT 14.4: stops a withdrawal that a lone agency's restore has lost from being forgotten.
@@ -64,12 +66,13 @@ class UnheardKeys:
         is_opening = self.sequencer.find(loss.id) == Place(era, 0)
         return era > cleared_era and is_opening and is_alone_in(self.sequencer.state.authority, era)
 
-    def _given_up(self) -> set[bytes]:
+    def _read_given_up(self) -> set[bytes]:
         note = read_note(self.config.data / GIVEN_UP_FILE, GivenUpNote)
         newest = self.losses.newest
         if note is None or newest is None or note.loss != newest.id.hex():
             return set()
-        return set(map(bytes.fromhex, note.keys))
+        self.given_up[newest.id] = set(map(bytes.fromhex, note.keys))
+        return self.given_up[newest.id]
 
     def _could_sign(self, grants: Iterable[Grant], since: int) -> bool:
         """Return whether some grants may have let a key write about a person on or after a day."""

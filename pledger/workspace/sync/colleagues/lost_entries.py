@@ -16,7 +16,7 @@ from pledger.protocol.receipt_checks import Cards
 from pledger.protocol.submission import Submission
 from pledger.workspace.store.from_node.losses import LOSS_REPORT, SOUGHT_COPIES, SoughtCopies
 from pledger.workspace.store.outbox import OutboxEntry
-from pledger.workspace.sync.receipts import place_of
+from pledger.workspace.sync.receipts import Renewal, place_of
 from pledger.workspace.sync.session import Session
 
 
@@ -31,6 +31,13 @@ def copies_to_look_for(session: Session) -> list[OutboxEntry]:
     kept = {stored.entry_id for stored in new} - {stored.entry_id for stored in copies}
     SOUGHT_COPIES.refresh(session.store, replace(known, sought=known.sought | kept))
     return copies
+
+
+def copies_to_try_again(session: Session) -> list[OutboxEntry]:
+    """Return the refused copies while this computer waits, because a repeated grant may have cleared them."""
+    report = LOSS_REPORT.read(session.store)
+    copies = _refused_copies(session) if report.must_resend and _has_lone_loss(session) else []
+    return [stored for stored in copies if _author_of(stored) not in report.leavers]
 
 
 def _has_lone_loss(session: Session) -> bool:
@@ -50,12 +57,14 @@ def _cut_off(cards: Cards, agency: str) -> Iterator[tuple[Place, Place]]:
             yield Place(keys.kept.era, keys.kept.size), Place(origin.era, 0)
 
 
-def note_sought(session: Session, copies: Mapping[bytes, bool]) -> None:
+def note_sought(session: Session, copies: Mapping[bytes, OutboxEntry | None]) -> None:
     """Store which colleagues' entries the log has, as `Renewal.copies` says it."""
     if copies:
         known = _sought(session)
-        refused = known.refused.union(name for name, is_logged in copies.items() if not is_logged)
-        SOUGHT_COPIES.write(session.store, replace(known, sought=known.sought.union(copies), refused=refused))
+        refused = {name for name, copy in copies.items() if copy is None} | (known.refused - copies.keys())
+        session.shared.update(*filter(None, copies.values()))
+        noted = replace(known, sought=known.sought.union(copies), refused=frozenset(refused))
+        SOUGHT_COPIES.write(session.store, noted)
 
 
 def refused_changes(session: Session) -> list[OutboxEntry]:
@@ -63,13 +72,36 @@ def refused_changes(session: Session) -> list[OutboxEntry]:
     if not _has_lone_loss(session):
         return []
     leavers = LOSS_REPORT.read(session.store).leavers
-    copies = session.shared.accepted_among(_sought(session).refused)
-    own = session.outbox.waiting(with_refused=True)
-    entries = [
-        *(stored for stored in copies if stored.submission.entry.header.author in leavers),
-        *(stored for stored in own if stored.state == "refused" and stored.receipt),
-    ]
+    copies = (stored for stored in _refused_copies(session) if _author_of(stored) in leavers)
+    entries = [*copies, *_refused_own(session)]
     return sorted((one for one in entries if any(record.supersedes for record in one.records)), key=place_of)
+
+
+def awaited_copies(session: Session) -> list[OutboxEntry]:
+    """Return the refused copies that their authors may yet resend, with a record that a lost entry ends.
+
+    Until then this computer has not resent its work. Or the record would come back without its ending.
+    """
+    report = LOSS_REPORT.read(session.store)
+    if not (report.must_resend and _has_lone_loss(session)):
+        return []
+    copies = _refused_copies(session)
+    ended = {record.supersedes for stored in (*copies, *_refused_own(session)) for record in stored.records}
+    unfinished = (stored for stored in copies if _author_of(stored) not in report.finished)
+    return [stored for stored in unfinished if any(record.hash in ended for record in stored.records)]
+
+
+def _refused_copies(session: Session) -> list[OutboxEntry]:
+    return session.shared.accepted_among(_sought(session).refused)
+
+
+def _refused_own(session: Session) -> list[OutboxEntry]:
+    own = session.outbox.waiting(with_refused=True)
+    return [stored for stored in own if stored.state == "refused" and stored.receipt]
+
+
+def _author_of(stored: OutboxEntry) -> bytes:
+    return stored.submission.entry.header.author
 
 
 def sign_again(session: Session, lost: OutboxEntry) -> bool:
@@ -126,11 +158,19 @@ def drop_repeated(session: Session, just_refused: Set[bytes]) -> None:
     """Delete the refused copies whose records another entry has now, and tell of the new ones that stay."""
     if not _has_lone_loss(session):
         return
-    for stored in session.shared.accepted_among(_sought(session).refused):
+    for stored in _refused_copies(session):
         if _is_repeated(session, stored):
             session.shared.drop(stored)
     if count := sum(map(session.shared.has, just_refused)):
         session.screen.tell(News(code="receipt.copy_lost", count=count))
+
+
+def note_awaited(session: Session, renewal: Renewal) -> Renewal:
+    """Count the `awaited_copies` as unconfirmed, and tell the user for whom this computer waits."""
+    awaited = awaited_copies(session)
+    for key in sorted(set(map(_author_of, awaited))):
+        session.screen.tell(News(code="receipt.awaits_colleague", detail=key.hex()))
+    return replace(renewal, unconfirmed=renewal.unconfirmed + len(awaited))
 
 
 def _is_repeated(session: Session, copy: OutboxEntry) -> bool:
