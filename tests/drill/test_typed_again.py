@@ -140,8 +140,6 @@ CASES = {
     "node restore, new keys": Case(command=f"{RESTORE} --new-keys", after=WORKS),
     "node restore --moved": Case(command="pledger node restore --moved", after=WORKS),
 }
-IN_OUTBOX = ("admit staff", "staff grant", "staff renew", "staff revoke")
-"""These write only a database, in transactions. The outbox's own tests kill its writer."""
 IN_CI = ("node install",)
 OWN_CONFIGURATION = b"# the operator's own web site\n"
 
@@ -265,4 +263,4 @@ def test_a_command_can_be_typed_again(desk: Desk, name: str) -> None:
         assert OWN_CONFIGURATION in {path.read_bytes() for path in desk.region.folder.glob("Caddyfile*")}
         if code == 0:
             break
-    assert operations > 0 or name in IN_OUTBOX, "nothing was killed"
+    assert operations > 0, "nothing was killed"
