@@ -16,7 +16,7 @@ from ledger.schema.kinds_file import default_schema_json
 from node.directory.opening_file import ERA_FILE
 from node.service.agency_files import AgencyFiles
 from tests.support.agencies import Nodes, wait_for
-from tests.support.clerks import Clerk, clerk_of
+from tests.support.clerks import Clerk, clerk_of, exchange, live_records
 from tests.support.family_slips import in_json, slips_of
 from tests.support.operator_commands import ask, back_up, destroy_left_overs, founded, grant_by_command, say
 from tests.support.programs import CLASS, NOTICE, program_of
@@ -199,6 +199,17 @@ def test_a_colleague_repeats_the_changes_of_a_clerk_who_has_left(district: Distr
     portfolio = program_of(district.clerk).portfolio("p0")
     results = {one.fields["title"]: one.fields["result"] for one in portfolio if one.kind == "contest_award"}
     assert results == {"Essay": "Silver", "Go": "Gold"}
+
+
+def test_a_leavers_lost_record_spoils_no_file_for_a_new_colleague(district: District) -> None:
+    district.award("Go", by=district.deputy)
+    meet(district.deputy, district.clerk)
+    district.revoke(district.deputy)
+    district.restore()
+    assert "record its content again" in flat(district.clerk.type("outbox", "send").output)
+    newcomer = district.admit("newcomer")
+    exchange(district.clerk, newcomer)
+    assert {one.fields["title"] for one in live_records(newcomer, "contest_award")} == {"Essay", "Chess"}
 
 
 def test_nobody_waits_for_a_leaver_who_has_changed_nothing(district: District) -> None:

@@ -8,6 +8,7 @@ from pledger.errors import Usage
 from pledger.workspace.model.pupil import Movement, MovementFact, Pupil
 from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.from_node.hidden import all_slip_events
+from pledger.workspace.store.from_node.losses import SOUGHT_COPIES
 from pledger.workspace.store.from_node.thefts import checked_by
 from pledger.workspace.store.local.colleagues import naming_keys
 from pledger.workspace.store.local.excused_marks import NO_MARKS
@@ -68,7 +69,11 @@ def for_colleague(stored: OutboxEntry) -> OutboxEntry:
 
 
 def accepted_entries(session: Session, wanted: Collection[bytes]) -> list[OutboxEntry]:
-    """Return the accepted entries with these ids, signed here or by colleagues, without hidden records."""
+    """Return the accepted entries with these ids, signed here or by colleagues, without hidden records.
+
+    Copies that the log has lost are left out, because a colleague would refuse the whole file.
+    """
+    wanted = set(wanted) - SOUGHT_COPIES.read(session.store).refused
     entries = list[OutboxEntry]()
     for outbox in (session.outbox, session.shared):
         entries += outbox.accepted_among(wanted)
