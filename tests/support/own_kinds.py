@@ -198,10 +198,11 @@ def records(kind: Kind) -> st.SearchStrategy[Table]:
     """Draw the fields of a valid record: all that the file describes, and the title and the date."""
     parts = kind.schema["properties"]
     optional = [name for name in (*kind.labels, "result", "category") if name not in kind.required]
-    return st.fixed_dictionaries(
+    drawn = st.fixed_dictionaries(
         {name: _values(parts[name]) for name in kind.required},
         optional={name: _values(parts[name]) for name in optional},
-    ).map(_expiring_after_its_date)
+    )
+    return drawn.map(_expiring_after_its_date) if parts.get("expires", {}).get("format") == "date" else drawn
 
 
 def _expiring_after_its_date(fields: Table) -> Table:

@@ -303,7 +303,8 @@ def test_each_school_waits_for_all_its_own_clerks(district: District) -> None:
     assert district.father.ask("see")["ended"]
     catch_up(clerk_of(agency, agency.directory.with_name("other"), "other", unit="school-2"))
     findings = ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]
-    assert [finding["state"] for finding in findings] == ["backup_place"], "the test has only one disk"
+    states = [finding["state"] for finding in findings]
+    assert states == ["unheard", "backup_place"], "the teacher has not resent, and the test has only one disk"
 
 
 def test_forms_and_slips_come_back_from_several_computers_in_any_order(district: District) -> None:

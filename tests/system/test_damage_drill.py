@@ -228,6 +228,7 @@ def drill(memory: Path) -> Iterator[Drill]:
             (f"data/{status_files.WHOLE_FILE}", status_files.WholeNote(opening="00", **extent)),
             (f"data/{status_files.BEHIND_FILE}", status_files.BehindNote(database="another", **extent)),
             (f"data/{status_files.PAUSED_FILE}", status_files.PausedNote(loss="00")),
+            (f"data/{status_files.GIVEN_UP_FILE}", status_files.GivenUpNote(loss="00", keys=[])),
             (status_files.OLD_STORES_FILE, status_files.OldStoresNote(addresses=[])),
         ):
             status_files.write_note(agency.directory / name, note)

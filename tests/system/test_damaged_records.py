@@ -235,8 +235,9 @@ def test_verify_does_not_call_a_damaged_record_ended(district: District) -> None
 
 
 def test_verify_calls_a_record_lost_if_the_restored_log_lacks_its_entry(district: District) -> None:
-    colleague = colleague_of(district.clerk)
+    """The log has lost the colleague's grant too, so it does not take this computer's copy."""
     backup = district.back_up()
+    colleague = colleague_of(district.clerk)
     record = award(colleague, "Essay")
     exchange(colleague, district.clerk)
     district.restore(backup)

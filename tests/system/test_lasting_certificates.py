@@ -36,7 +36,7 @@ from tests.support.moved_clock import MovedClock
 from tests.support.operator_commands import accept, ask, back_up, founded, say
 from tests.support.programs import FIRST_DAY, NOTICE, program_of
 from tests.support.pupil_changes import at_work, rename
-from tests.support.rest import at_rest, wait_published
+from tests.support.rest import at_rest, wait_cleared, wait_published
 from tests.support.school_staff import introduce, joined, meet
 from tests.support.staff_workspace import PASSPHRASE
 
@@ -172,7 +172,7 @@ def test_the_saved_file_verifies_after_the_issuer_has_closed(institute: Institut
     institute.nodes.end()
     said = say("verify", hers.link, "--ledger", institute.clerk.agency.invitation, code=5)
     assert "saved file" in " ".join(said.split())
-    invitation = institute.clerk.agency.invitation
+    invitation = institute.clerk.agency.invitation.partition("#")[2]
     assert ask("verify", file, "--from", tmp_path / "dossier.zip", "--ledger", invitation)["person"] == {
         "name": ANA
     }
@@ -403,6 +403,7 @@ def test_after_a_loss_links_resume_unless_their_holders_could_have_ended_them(
     end(brunos, new["bruno"])
     institute.restore(restore)
     meet(colleague)
+    wait_cleared(institute.clerk.agency)
 
     for rows in (old, new):
         assert ANA in institute.verify(rows["ana"], 0)

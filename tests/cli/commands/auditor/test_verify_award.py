@@ -134,7 +134,8 @@ def test_the_advice_on_a_silent_node_works_as_printed(auditor: Auditor, is_whole
     words = ("verify", silent) if is_whole else ("verify", path, "--ledger", silent)
     advice = say(*words, code=5)
     assert "--from URL" in advice and "outbox" not in advice
-    with running_server("sport") as server:
-        server.play(Node(auditor.world.tree()), peers=[server])
+    with running_server("sport") as server, running_server("centre") as second:
+        for one in (server, second):
+            one.play(Node(auditor.world.tree()), peers=[server, second])
         for source in (server.url, invitation_to(server.url, [auditor.world.roster])):
             assert ask(*words, "--from", source, "--level", "leaf")["verdict"] == "verified"

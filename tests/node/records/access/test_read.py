@@ -339,13 +339,14 @@ def test_only_the_listed_modules_open_bodies() -> None:
         for path in (REPOSITORY / "node").rglob("*.py")
         if re.search(r"\bbodies\.(get|record)\(|(open|unlock)_body\(|journal\.waiting\(", path.read_text())
     }
-    # admission judges by them, hourly_entry enters the journal, retention destroys, endings looks at the
-    # kind, earlier_records indexes, record_healing finds damage, and a backup is proved by what opens: none
-    # of these answers anybody
+    # admission judges by them, hourly_entry enters the journal, retention destroys, endings and
+    # missed_endings look at the kind, earlier_records indexes, record_healing finds damage, and a backup is
+    # proved by what opens: none of these answers anybody
     assert opening == {
         "node/records/intake/admission.py",
         "node/records/intake/earlier_records.py",
         "node/records/intake/endings.py",
+        "node/records/sync/missed_endings.py",
         "node/records/store/body_encryption.py",
         "node/records/intake/record_healing.py",
         "node/records/store/record_rows.py",
