@@ -63,6 +63,8 @@ class AgencyStaff:
     """Entry ids that were acknowledged."""
     refused: set[bytes] = field(default_factory=set)
     """Entry ids that were refused, and never sent again."""
+    turned_down: set[bytes] = field(default_factory=set)
+    """Entry ids whose refusal staff have seen, also while they did not trust the node."""
     is_done: bool = False
     is_trusting: bool = True
     """False where the node may refuse valid entries (after a fork), or its answers are lies."""
@@ -186,6 +188,7 @@ class AgencyStaff:
         self, answer: ProblemAnswer, entry_id: bytes, finally_refused: tuple[int, ...], *, is_trusting: bool
     ) -> bool:
         if answer.problem.status in finally_refused:
+            self.turned_down.add(entry_id)
             if is_trusting:
                 self.refused.add(entry_id)
             return True
