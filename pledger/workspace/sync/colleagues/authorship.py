@@ -89,6 +89,7 @@ class ReceivedEntry:
         """Store the author's rights at this school, as far as the signatures in ``origin`` prove them."""
         header = self._leaf.header
         agency = header.agency
+        self._rosters = self._session.workspace.rosters()  # asking the node may have brought a new root key
         roots = {roster.agencies[agency] for roster in self._rosters if agency in roster.agencies}
         grantors = roots | proven_registrars(origin.cards, header.ledger_id, agency, roots)
         proven = (
