@@ -64,11 +64,15 @@ def _changes_by_revoked(config: Config, era: int, bodies: Sequence[bytes]) -> tu
 
 
 def unheard_keys(config: Config) -> list[str]:
-    """Return the awaited staff keys, in hex. The node's note has all of them, and its status is newer."""
+    """Return the awaited staff keys, in hex. The node's note has all of them, but its status is newer."""
+    status = own_status(config)
+    awaited = status and status.all_clear
+    listed = awaited.keys if awaited else []
+    if status and (not awaited or awaited.key_count == len(listed)):
+        return listed
     note = read_note(config.data / PAUSED_FILE, PausedNote)
     noted = note.unheard_keys if note and note.loss == _newest_loss(config) else []
-    status = own_status(config)
-    return sorted({*noted, *(status.all_clear.keys if status and status.all_clear else ())})
+    return sorted({*noted, *listed})
 
 
 def give_up(config: Config, keys: Sequence[str]) -> None:
