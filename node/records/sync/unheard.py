@@ -35,6 +35,8 @@ class UnheardKeys:
     losses: Losses
     given_up: dict[bytes, set[bytes]]
     """By the id of a loss, the keys that the operator has given up. The schools are told of them."""
+    lost_leavers: set[bytes]
+    """The revoked keys whose grants the log has lost. The schools are told of them too."""
 
     def find(self, cleared_era: int) -> Steps[list[bytes]]:
         """Return the keys that are awaited because of the losses after the era of the last all-clear."""
@@ -44,6 +46,7 @@ class UnheardKeys:
         first_era = min(loss.place.era for loss in losses)
         since = min(loss.since for loss in losses)
         authority = self.sequencer.state.authority
+        self.lost_leavers.update(authority.revoked.keys() - authority.grants.keys())
         kept = yield from listed(kept_entries(self.config.directory))
         grants = _grants_by_key(authority, kept)
         changes = _changes_by_key(entry for entry in kept if entry.era < first_era)
