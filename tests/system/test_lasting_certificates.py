@@ -67,7 +67,8 @@ class Institute:
 
     def verify(self, target: Certificate | Path, code: int) -> str:
         """Return what an employer reads about a link or a file, after checking the exit code."""
-        wait_published(self.clerk.agency)
+        wait = wait_cleared if code == 0 else wait_published
+        wait(self.clerk.agency)
         given = target.link if isinstance(target, Certificate) else target
         return " ".join(say("verify", given, "--ledger", self.clerk.agency.invitation, code=code).split())
 
