@@ -24,7 +24,7 @@ from typing import Any
 from ledger import codec
 from ledger.crypto import Signer
 from ledger.days import EpochHour
-from ledger.entry import RECORDS_PUBLIC_MAX, Entry, sign_public
+from ledger.entry import AUDIENCE_PUBLIC, RECORDS_PUBLIC_MAX, Entry, make_header, public_hash, sign_public
 from ledger.errors import Conflict, LedgerError, Malformed, MissingData, Refused
 from ledger.forks import repair
 from ledger.forks.branches import START, Branches
@@ -500,6 +500,20 @@ def parse_draft(raw: bytes) -> OpeningDraft:
 def sign_draft(raw: bytes, root: Signer) -> Entry:
     """Sign a drafted repair with the root key; return the new era's first entry. Needs no other file."""
     return _sign_part(parse_draft(raw), 0, root)
+
+
+def opening_id(raw: bytes, root_key: bytes) -> bytes:
+    """Return the id that a drafted opening will have when this root key has signed it."""
+    draft = parse_draft(raw)
+    header = make_header(
+        sorted(map(public_hash, draft.bodies[:RECORDS_PUBLIC_MAX])),
+        AUDIENCE_PUBLIC,
+        ledger_id=draft.ledger_id,
+        agency=draft.origin.agency,
+        created_day=draft.hour // 24,
+        author=root_key,
+    )
+    return header.entry_id
 
 
 def sign_further_revokes(raw: bytes, root: Signer) -> list[Entry]:

@@ -103,6 +103,8 @@ class LossReport(MapForm, frozen=True, kw_only=True):
     The log takes their lost entries from nobody."""
     finished: tuple[Hash, ...] = ()
     """In such a ledger: the keys from which no lost entry will come, having resent, left or been given up."""
+    to_ask: tuple[Hash, ...] = ()
+    """Pseudonyms of the asker's pupils whose families are known to have lost a confirmed decision."""
 
 
 class ListedSlip(ListForm, frozen=True, kw_only=True):

@@ -125,7 +125,8 @@ def warn_of_ending_rights(directory: Path, today: date) -> None:
 
 def warn_of_foreign_cards(directory: Path) -> None:
     """Warn that the root key may be stolen, which no repair or restore with that key can cure."""
-    if is_present(directory / "node.toml") and look_for_foreign_cards(directory, output.remark):
+    foreign = is_present(directory / "node.toml") and look_for_foreign_cards(directory, output.remark)
+    if foreign and not foreign.fits_a_rollback:
         output.remark(
             say(
                 "warning: the log has cards that this folder did not make, so the root key may be "

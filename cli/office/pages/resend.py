@@ -41,6 +41,7 @@ def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
         "has_paused": bool(report.reason) and is_recent,
         "waits": report.waits,
         "suspended": _pupils(view, report.suspended),
+        "to_ask": _pupils(view, report.to_ask),
         "unrecorded": _pupils(view, unrecorded or ()),
     }
 

@@ -7,13 +7,16 @@ from pathlib import Path
 
 from ledger.errors import LedgerError
 from ledger.governance.authorization import PlacedCard
-from ledger.origin import format_place
+from ledger.origin import Place, format_place
 from ledger.sentence import Sentence
+from node.admin.folder.keys import stored_keys
 from node.directory.config import Config, load_config
 from node.directory.opening_file import load_era_opening
 from node.directory.own_cards import is_own_card
 from node.service.agency_files import AgencyFiles
+from node.service.file_inventory import NODE_KEY_FILE
 from node.service.health import HealthFinding
+from node.store import rollback_guard
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,6 +29,8 @@ class ForeignCards:
     last_own_era: int
     is_superseded: bool
     """Whether the log has gone on in a foreign era, and no repair waits to take it back."""
+    fits_a_rollback: bool
+    """Whether a later state of this very folder explains all these cards."""
 
     @property
     def finding(self) -> HealthFinding:
@@ -67,7 +72,23 @@ def find_foreign_cards(config: Config) -> ForeignCards | None:
             cards=foreign,
             last_own_era=last_own_era,
             is_superseded=last_own_era < files.origin.era and not is_repaired,
+            fits_a_rollback=all(_fits_a_rollback(config, placed) for placed in foreign),
         )
+
+
+def _fits_a_rollback(config: Config, placed: PlacedCard) -> bool:
+    """Return whether this folder may have made a card after the state to which it has gone back.
+
+    In its own era, only its log key can have appended the card. A later era must keep its address, and the
+    keys that open what staff and partners send. A thief of the root key alone would get nothing from that.
+    """
+    guard = rollback_guard.read_if_sound(config.data)
+    if guard is None or placed.place < Place(guard.era, guard.size):
+        return False
+    held = stored_keys(config.directory / NODE_KEY_FILE).values()
+    card = placed.card
+    keeps_keys = card.node_key in held and card.sealing_key in held
+    return placed.place.era == guard.era or (keeps_keys and card.urls == (config.url,))
 
 
 def look_for_foreign_cards(directory: Path, on_failure: Callable[[str], object]) -> ForeignCards | None:

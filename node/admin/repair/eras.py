@@ -247,8 +247,8 @@ def _find_start(
     newest = history.logs.last_era(config.agency)
     if newest is None and len(history.rosters()[-1].agencies) == 1:
         raise MissingData(
-            "the log of {agency} is missing, and no other agency has a copy: restore the newest backup "
-            "(pledger node restore). If an interrupted restore has left the databases in a folder "
+            "the log of {agency} is missing, and no other agency has a copy: run pledger node "
+            "doctor. If an interrupted restore has left the databases in a folder "
             "NAME.lost-TIME, move them back beside that folder instead, and type the command again",
             config.agency,
         )
