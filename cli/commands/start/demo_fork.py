@@ -6,7 +6,7 @@ import secrets
 import shlex
 import shutil
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 from cli.commands.start.demo_run import CLONE, DemoRun, wait_until_certified
@@ -16,9 +16,8 @@ from ledger.errors import LedgerError
 from node.directory.config import FILE_NAME, load_config, with_address
 from node.directory.stored_passphrase import stored_passphrase_path
 from node.service.agency_files import AgencyFiles
-from pledger.base.files import format_toml, is_present, replace_file
+from pledger.base.files import is_present, replace_file
 from pledger.errors import Usage
-from pledger.workspace.store.folder import open_workspace, save_settings
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,7 +28,7 @@ class CausedFork:
     records: int
     """The number of records in the two new entries."""
     award: str
-    """The id of the award that the first clerk recorded at the clone. A repair will move it."""
+    """The id of the award that the first clerk recorded at the node. A repair will move it."""
 
 
 def fork_by_clone(run: DemoRun, agency: str) -> CausedFork:
@@ -39,24 +38,30 @@ def fork_by_clone(run: DemoRun, agency: str) -> CausedFork:
     """
     for name in AGENCIES:
         if not run.status(name).is_sequencing:
-            raise Usage("the node of {agency} does not record: type pledger repair --dir {agency}", name)
+            raise Usage("the node of {agency} does not record: type pledger node doctor --dir {agency}", name)
     origin = run.status(agency).origin
     suffix = secrets.token_hex(2)  # a visitor may fork the same log again
     wait_until_certified(run, {})
+    others = [name for name in AGENCIES if name != agency]
     # The copies take turns, so that neither hears of the other before it has recorded.
-    with _stopped(run, agency):
+    with _stopped(run, *AGENCIES):
         _copy_folder(run, agency)
-        with _clone_running(run), _sending_to_clone(run, f"{agency}-clerk"):
-            run.wait(lambda: run.status(CLONE).is_sequencing)
-            at_clone = _record_award(run, agency, f"{run.country.contest} {suffix}")
-    at_node = _enrol(run, f"new-{suffix}", f"{agency}-clerk-2")
-    run.tell(f"{agency}: its node was cloned; the clone recorded an award, and the node a new pupil")
-    wait_until_certified(run, {agency: at_node["entries"][0]["index"] + 1})
-    with _clone_running(run):
-        run.wait(lambda: all(_has_proof(run, name, origin) for name in AGENCIES))
+        with _running(run, agency, "--alone"):
+            run.wait(lambda: run.status(agency).is_sequencing)
+            at_node = _record_award(run, agency, f"{run.country.contest} {suffix}")
+        run.launch(*others)
+        with _running(run, CLONE):  # at the node's address
+            run.wait(lambda: run.status(agency).is_sequencing)
+            at_clone = _enrol(run, f"new-{suffix}", f"{agency}-clerk-2")
+            wait_until_certified(run, {agency: at_clone["entries"][0]["index"] + 1})
+        run.launch(agency)
+    run.tell(f"{agency}: its node recorded an award while it was cut off, and its clone a new pupil")
+    _move_clone(run, agency)
+    with _running(run, CLONE):
+        run.wait(lambda: all(_has_proof(run, name, origin) for name in (*AGENCIES, CLONE)))
     run.tell(f"gossip brought both histories of {origin} to every node: the fork is proven")
     records = at_clone["recorded"] + at_node["recorded"]
-    [award] = at_clone["entries"][0]["records"]
+    [award] = at_node["entries"][0]["records"]
     return CausedFork(origin=origin, records=records, award=award[:16])
 
 
@@ -76,57 +81,40 @@ def resend_as_colleagues(run: DemoRun, agency: str) -> None:
 
 
 @contextlib.contextmanager
-def _stopped(run: DemoRun, agency: str) -> Iterator[None]:
-    """Stop an agency's node, and start it again after the block, also after a `LedgerError`."""
-    run.stop(agency)
+def _stopped(run: DemoRun, *agencies: str) -> Iterator[None]:
+    """Stop some nodes for a block, which starts them again. After a `LedgerError`, start the others."""
+    run.stop(*agencies)
     try:
         yield
     except LedgerError:
-        run.start_nodes(agency)
+        run.launch(*(name for name in agencies if name not in run.processes))
         raise
-    run.start_nodes(agency)
 
 
 def _copy_folder(run: DemoRun, agency: str) -> None:
-    """Make the folder `CLONE` a copy of an agency's folder, with another port to listen on.
-
-    The clone does not replicate. Or the partners would show its entry to the original, which would stop.
-    """
+    """Make the folder `CLONE` a copy of an agency's folder."""
     original = run.directory / agency
     clone = run.directory / CLONE
     if is_present(clone):
         shutil.rmtree(clone)
     shutil.copytree(original, clone)
     shutil.copy(stored_passphrase_path(original), stored_passphrase_path(clone))
-    settings = (clone / FILE_NAME).read_text("utf-8")
+
+
+def _move_clone(run: DemoRun, agency: str) -> None:
+    """Give the clone another port to listen on, so that it can run beside the agency's node."""
+    path = run.directory / CLONE / FILE_NAME
     listen = run.urls[CLONE].removeprefix("http://")
-    settings = with_address(settings, run.urls[agency], listen)
-    replace_file(clone / FILE_NAME, format_toml({"replication": False}, settings).encode())
+    replace_file(path, with_address(path.read_text("utf-8"), run.urls[agency], listen).encode())
 
 
 @contextlib.contextmanager
-def _clone_running(run: DemoRun) -> Iterator[None]:
-    run.start(CLONE, "node", "run", "--dir", str(run.directory / CLONE))
+def _running(run: DemoRun, folder: str, *options: str) -> Iterator[None]:
+    run.start(folder, "node", "run", "--dir", str(run.directory / folder), *options)
     try:
         yield
     finally:
-        run.stop(CLONE)
-
-
-@contextlib.contextmanager
-def _sending_to_clone(run: DemoRun, home: str) -> Iterator[None]:
-    """Give a workspace the clone's address until the block ends."""
-
-    def set_url(url: str) -> str:
-        workspace = open_workspace(run.directory / home)
-        save_settings(replace(workspace, settings=replace(workspace.settings, url=url)))
-        return workspace.settings.url
-
-    usual = set_url(run.urls[CLONE])
-    try:
-        yield
-    finally:
-        set_url(usual)
+        run.stop(folder)
 
 
 def _record_award(run: DemoRun, agency: str, title: str) -> dict[str, Any]:

@@ -120,8 +120,8 @@ def fork() -> None:
         raise Usage("the demo cannot fork this log: {problem}", value["error"])
     output.show(
         value,
-        f"The node of {agency} was cloned. A colleague enrolled a pupil at the node.",
-        f"Your workspace recorded an award at the clone: {value['award']}",
+        f"The node of {agency} was cloned. A colleague enrolled a pupil at the clone.",
+        f"Your workspace recorded an award at the node, while it was cut off: {value['award']}",
         "Gossip has brought the proof to all three nodes. The clone is stopped.",
         "Next: pledger verify, then pledger repair",
     )

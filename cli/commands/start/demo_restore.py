@@ -32,13 +32,12 @@ PUPIL = "sp-01"
 LINK_DAYS = 30
 
 
-def lose_and_restore(run: DemoRun, agency: str, partner: str) -> int:
-    """Let a family make a link, and destroy its agency's server. Restore that, and open the link.
+def lose_and_restore(run: DemoRun, agency: str, partner: str, link: SigningKey) -> int:
+    """Destroy an agency's server, restore it, and open a family's link.
 
     The restore has the root key and an invitation from ``partner``. Return how many records the link shows.
     No staff computer has connected to the restored node by then.
     """
-    link = _make_link(run, agency)
     sizes = wait_until_certified(run, {})
     run.wait(lambda: _is_replicated(run, agency))
     run.stop(agency)
@@ -46,20 +45,26 @@ def lose_and_restore(run: DemoRun, agency: str, partner: str) -> int:
     safe = run.directory / f"{agency}-root.key"
     shutil.move(folder / ROOT_KEY_FILE, safe)
     shutil.rmtree(folder)
-    run.tell(f"{agency}: a family made a link; then the node's folder was deleted, and there is no backup")
+    run.tell(f"{agency}: the node's folder was deleted, and there is no backup")
     invitation = as_typed([run.pledger(f"invite --dir {partner}")["invitation"]])
-    restored = run.pledger(f"node restore --from {invitation} --root-key {safe.name} --yes --dir {agency}")
+    restored = run.pledger(f"repair --from {invitation} --root-key {safe.name} --yes --dir {agency}")
     shutil.move(safe, folder / ROOT_KEY_FILE)  # a visitor's repair looks for it there
     run.start_nodes(agency)
     run.tell(f"restored as {restored['origin']} from the encrypted replicas at the other two agencies")
-    count = len(_ask(run, agency, link, "shown")["records"])
-    run.tell(f"the family's link opens at once, with no clerk connected; records shown: {count}")
+    count = open_link(run, agency, link)
     # the other agencies adopt the new card, each by an entry in its own log
     wait_until_certified(run, {name: size + 1 for name, size in sizes.items() if name != agency})
     return count
 
 
-def _make_link(run: DemoRun, agency: str) -> SigningKey:
+def open_link(run: DemoRun, agency: str, link: SigningKey) -> int:
+    """Open a family's link right after a repair, and return how many records it shows."""
+    count = len(_ask(run, agency, link, "shown")["records"])
+    run.tell(f"the family's link opens at once, with no clerk connected; records shown: {count}")
+    return count
+
+
+def make_link(run: DemoRun, agency: str) -> SigningKey:
     """Open a pupil's slip, and make a link to her awards as the family's page would; return its key."""
     digits = draw_digits(os.urandom)
     with (
@@ -80,6 +85,7 @@ def _make_link(run: DemoRun, agency: str) -> SigningKey:
         until=day_number(now().date()) + LINK_DAYS,
         is_part=0,
     )
+    run.tell(f"{agency}: a family made a link to its child's awards")
     return link
 
 

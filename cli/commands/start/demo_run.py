@@ -97,10 +97,14 @@ class DemoRun:
                 start_new_session=True,  # Ctrl-C must not end the process: `stop` does
             )
 
-    def start_nodes(self, *agencies: str) -> None:
-        """Start the nodes of some agencies, and wait until each node accepts entries."""
+    def launch(self, *agencies: str) -> None:
+        """Start the nodes of some agencies, without waiting for them."""
         for agency in agencies:
             self.start(agency, "node", "run", "--dir", str(self.directory / agency))
+
+    def start_nodes(self, *agencies: str) -> None:
+        """Start the nodes of some agencies, and wait until each node accepts entries."""
+        self.launch(*agencies)
 
         def takes_entries(agency: str) -> bool:
             status = self.status(agency)
