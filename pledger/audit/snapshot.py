@@ -10,14 +10,14 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from ledger.errors import Malformed, MissingData, VerificationError
+from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
 from ledger.forks.fork_choice import limits_of
 from ledger.governance.public_records import Card, parse_governance
 from ledger.governance.quorum import size_of
-from ledger.governance.roster import Roster
+from ledger.governance.roster import Roster, quorum_of
 from ledger.log.layout import COSIGNED_FILES, LogPath, Source, is_checkpoint_file, parse_tree_path, read_file
 from ledger.log.leaf import parse_leaf
-from ledger.origin import Origin, witness_key_name
+from ledger.origin import Origin, parse_origin, witness_key_name
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import format_line, format_note, parse_note
 from ledger.tlog.tiles import TILE_WIDTH, bundles_of, decode_bundle
@@ -27,6 +27,7 @@ from pledger.audit.histories import is_void, read_branch
 from pledger.audit.sources import HttpSource
 from pledger.protocol.heads import HeadRow
 from pledger.protocol.pace import pace_s
+from pledger.protocol.status import NodeStatus, fetch_status
 
 WAIT_MAX_S = 15.0
 """Longest wait for cosignatures. With the default intervals they reach every node in a few seconds."""
@@ -56,6 +57,8 @@ class NodeSnapshot:
         self._stops: dict[tuple[str, int], _Stop] = {}
         self.uncertified: dict[str, list[str]] = {}
         """For each agency whose log was not certified in time: the agencies whose cosignatures it lacks."""
+        self.forked: set[Origin] = set()
+        """The eras with a fork that no certified repair has closed, by the node's own account."""
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
         """Return a file of the node, but no checkpoint beyond the stop of its log."""
@@ -101,13 +104,33 @@ class NodeSnapshot:
             pending = [log for log in rows if log not in self._stops or not self._stops[log].is_certified]
             for log in pending:
                 self._look(Origin(rosters[0].ledger, *log), wanted[log].size)
-            if not pending or is_last_look:
+            self.forked = self._open_forks(heads.rows)
+            if is_last_look or not self._may_be_certified(pending, rosters[-1]):
                 self.uncertified = dict(self._missing_cosigners(rosters[-1]))
                 return
             is_last_look = time.monotonic() - start_s >= _longest_wait_s(rosters[-1], wait_s)
             if not is_last_look and not all(stop.is_certified for stop in self._stops.values()):
                 time.sleep(POLL_S)
             self._node = HttpSource(self._node.client)  # asks for the heads again
+
+    def _open_forks(self, rows: Sequence[HeadRow]) -> set[Origin]:
+        """Ask the node in which eras a verifier of its files would report a fork. A standby names none."""
+        if not any(row.forks for row in rows):
+            return set()
+        with suppress(LedgerError):
+            if isinstance(status := self._node.client.run(fetch_status()), NodeStatus):
+                logs = (log for log in status.logs if log.fork and log.fork.is_proven and log.fork.is_open)
+                return {parse_origin(log.origin) for log in logs}
+        return set()
+
+    def _may_be_certified(self, logs: Sequence[tuple[str, int]], roster: Roster) -> bool:
+        """Return whether waiting can help any of ``logs``.
+
+        Nobody cosigns a forked era, and its agency cosigns no other log until it has opened a new era.
+        """
+        stopped = {log for log in self._stops if Origin(roster.ledger, *log) in self.forked}
+        count = len(roster.agencies)
+        return count - len(stopped) >= quorum_of(count) and not stopped.issuperset(logs)
 
     def _growing_logs(self, rosters: Sequence[Roster], rows: Sequence[HeadRow]) -> Iterator[HeadRow]:
         """Yield the row of each agency's last era that is not void, unless a roster has ended the era."""

@@ -4,7 +4,7 @@ The copy is the union of all sources, so no source can take away what another ha
 """
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -83,6 +83,11 @@ class _Sources:
         nodes = (source for source in self.by_url.values() if isinstance(source, NodeSnapshot))
         return {agency: names for node in nodes for agency, names in node.uncertified.items()}
 
+    def forked(self) -> list[str]:
+        """Return the agencies with an open fork at every source. One source with the repair closes a fork."""
+        forks = (one.forked if isinstance(one, NodeSnapshot) else set() for one in self.by_url.values())
+        return sorted({origin.agency for origin in set.intersection(*forks)})
+
 
 @command(
     "export",
@@ -136,19 +141,12 @@ def export(urls: Sequence[str], target: str, ledger: str | None, home: Path) -> 
         missing = sources.missing()
         caveats = list(sources.trust.admit(next(iter(sources.by_url.values())), sources.rosters).caveats())
     uncertified = sources.uncertified()
-    for agency, names in uncertified.items():
-        output.remark(
-            say(
-                "note: the log of {agency} was not certified in time, so pledger verify may say INCOMPLETE. "
-                "Missing cosignatures: {names}",
-                agency=agency,
-                names=", ".join(names) or "-",
-            )
-        )
+    forked = sources.forked()
+    output.remark(*_verdict_notes(forked, uncertified))
     value |= {"ledger_id": sources.ledger_id.hex(), "caveats": caveats}
     verify = as_typed(["pledger", "verify", target, "--ledger", sources.recent_invitation()])
     output.show(
-        {**value, "missing": missing, "uncertified": uncertified},
+        {**value, "missing": missing, "uncertified": uncertified, "forked": forked},
         written,
         *(f"  the log of {name} is missing: no source has it" for name in missing),
         f"  verify it anywhere: {verify}",
@@ -156,6 +154,28 @@ def export(urls: Sequence[str], target: str, ledger: str | None, home: Path) -> 
     )
     if missing:
         output.finish(output.INCOMPLETE)
+
+
+def _verdict_notes(forked: Sequence[str], uncertified: Mapping[str, list[str]]) -> list[str]:
+    """Return the notes on what ``pledger verify`` will say. FORKED outranks INCOMPLETE."""
+    if forked:
+        return [
+            say(
+                "note: the log of {agency} has forked, so pledger verify will say FORKED. That agency's "
+                "operator should run pledger node doctor",
+                agency,
+            )
+            for agency in forked
+        ]
+    return [
+        say(
+            "note: the log of {agency} was not certified in time, so pledger verify may say INCOMPLETE. "
+            "Missing cosignatures: {names}",
+            agency=agency,
+            names=", ".join(names) or "-",
+        )
+        for agency, names in uncertified.items()
+    ]
 
 
 def _write_dossier(sources: _Sources, target: str, step: Progress) -> tuple[dict[str, object], str]:

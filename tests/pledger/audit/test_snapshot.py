@@ -2,11 +2,13 @@
 
 import http.server
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -18,12 +20,13 @@ from pledger.audit import snapshot
 from pledger.audit.verify_ledger import verify_place
 from pledger.protocol.heads import HEADS_PATH, HeadList, HeadRow, digest_of, encode_head_list
 from pledger.protocol.messages import MSGPACK
-from tests.support.agencies import Agency, Nodes, found_agencies
+from tests.support.agencies import Agency, Nodes, found_agencies, wait_for
 from tests.support.forked_logs import reopened, work
 from tests.support.ledger_files import ALL, certified, codes, ended_at, pinned, tree
 from tests.support.memory_ledger import Files, Log, World
-from tests.support.operator_commands import accept, answer_to, ask
+from tests.support.operator_commands import accept, answer_to, ask, founded, say
 from tests.support.rest import at_rest
+from tests.support.town import Town
 from tests.support.web_pages import SilentFileServer
 
 pytestmark = pytest.mark.slow
@@ -202,3 +205,57 @@ def test_busy_nodes_verify_every_time_until_an_agency_falls_silent(
         assert [problem["code"] for problem in ask("verify", place, *demand, code=3)["problems"]] == [
             "log.level"
         ]
+
+
+def forked_town(folder: Path, nodes: Nodes) -> Town:
+    """Return running agencies, of which the district has signed two histories."""
+    town = Town(folder, founded(folder, ALL), nodes)
+    town.start(*ALL)
+    at_rest(nodes)
+    town.stop("district")
+    town.back_up()
+    town.start("district")
+    at_rest(nodes)
+    accept(town.district, town.district.grant("first"))
+    at_rest(nodes)
+    town.stop(*ALL)
+    town.restore()
+    town.running["district"] = nodes.serve(town.district, is_vouched=True)
+    accept(town.district, town.district.grant("second"))
+    town.start("centre", "sport")
+    wait_for(
+        lambda: any(log["fork"] and log["fork"]["branches"] for log in town.district.status()["logs"]),
+        "the district to hold both histories",
+    )
+    return town
+
+
+def test_an_export_says_forked_without_waiting_until_the_repair_is_certified(
+    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The stopped district cosigns nothing either, so no log of the three can get its quorum."""
+    town = forked_town(tmp_path, nodes)
+    district, centre = town.district, town.agencies["centre"]
+    accept(centre, centre.grant())
+    ledger = "--ledger", district.world.ledger_id.hex()
+
+    def exported(agency: Agency, name: str) -> tuple[str, str]:
+        said = say("export", "--from", agency.url, "-o", tmp_path / name)
+        return said, say("verify", tmp_path / name, *ledger, code=None)
+
+    wait_for(lambda: any(log["fork"] and log["fork"]["branches"] for log in centre.status()["logs"]), "news")
+    with monkeypatch.context() as patch:
+        clock = Mock(wraps=time)
+        patch.setattr(snapshot, "time", clock)
+        for agency in (district, centre):
+            said, verdict = exported(agency, f"{agency.name}.zip")
+            assert "the log of district has forked, so pledger verify will say FORKED" in said
+            assert "INCOMPLETE" not in said and "FORKED" in verdict
+        clock.sleep.assert_not_called()
+
+    town.stop("district")
+    ask("repair", "--dir", district.directory, "--yes")
+    town.start("district")
+    at_rest(nodes)
+    said, verdict = exported(district, "repaired.zip")
+    assert "note:" not in said and "FORKED" not in verdict
