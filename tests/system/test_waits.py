@@ -97,6 +97,20 @@ def test_a_moved_or_restored_node_is_not_told_to_go_on_alone(
     assert "cannot end this wait" in say("node", "run", "--alone", "--dir", district.directory, code=5)
 
 
+def test_a_moved_node_says_why_it_ignores_alone(district: Agency, nodes: Nodes) -> None:
+    stop_all(nodes)
+    move_to_another_path(district)
+    node = nodes.start(district, "--alone")
+    assert district.status()["cause"] == "peers_silent"
+    refusal = say("node", "run", "--alone", "--dir", district.directory, code=5)
+    assert "--alone cannot end this wait: this database was moved or copied" in refusal
+    assert district.status()["cause"] == "peers_silent"
+
+    assert node.process.stdout is not None
+    node.process.terminate()
+    assert b"--alone is ignored: this database was moved or copied from" in node.process.stdout.read()
+
+
 @contextmanager
 def hanging(folder: Path) -> Iterator[None]:
     """Mount a file system that never answers."""
