@@ -70,8 +70,8 @@ class Cards:
 
     raw: bytes
     """The file of card entries that the node has shown."""
-    roster: Roster
-    """The newest known version."""
+    rosters: Sequence[Roster]
+    """All known versions."""
     newest: Mapping[str, Card]
     """Agency to the newest card, also for an agency that has left."""
     eras: Mapping[str, EraKeys]
@@ -80,6 +80,11 @@ class Cards:
     """Agency to what the rosters say about the end of its log."""
     is_missing_bodies: bool = False
     """Whether the node asks for bodies that it has lost or cannot decrypt any more."""
+
+    @property
+    def roster(self) -> Roster:
+        """The newest known version."""
+        return self.rosters[-1]
 
     def log(self, origin: Origin) -> NoteVerifier:
         """Return the key that verifies checkpoints of the log ``origin``.
@@ -159,7 +164,7 @@ def parse_cards(raw: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Card
     eras = parse_era_keys(raw, rosters[0].ledger, ledger_id, is_root_key)
     return Cards(
         raw=raw,
-        roster=rosters[-1],
+        rosters=tuple(rosters),
         newest={name: entry.card for name, entry in newest.items() if entry.card.origin in eras},
         eras=eras,
         limits=limits,

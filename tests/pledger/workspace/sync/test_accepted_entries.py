@@ -15,10 +15,11 @@ from ledger.errors import Conflict, VerificationError
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Head
 from ledger.tlog.proof import parse_proof
-from pledger.protocol.messages import Response
+from pledger.protocol.messages import Response, Unreachable
 from pledger.protocol.procedures import checkpoint_in
 from pledger.protocol.receipt_checks import prove_place
 from pledger.workspace.sync import delivery
+from pledger.workspace.sync.catch_up import catch_up
 from tests.support.agencies import Nodes, wait_for
 from tests.support.changed_answers import changing_answers, lose
 from tests.support.clerks import MARK_FIELDS, Clerk, awards, grant
@@ -82,6 +83,50 @@ def test_a_lost_answer_before_a_new_era_blocks_no_outbox(alone: Town) -> None:
     assert clerk.ask("outbox", "send")["recorded"] == 1
     assert clerk.ask("show", clerk.entries()[-1].entry_id.hex())["receipt"]["origin"] == "test/district/1"
     assert "that was waiting to be sent is now recorded" in grant_by_command(alone.district, "colleague")
+
+
+@pytest.mark.parametrize("has_cards", [True, False])
+def test_an_era_that_opens_during_a_command_is_an_ordinary_wait(alone: Town, has_cards: bool) -> None:
+    clerk = clerk_in(alone)
+    clerk.type("import", clerk.file("awards.csv", awards(1, 1)), "--yes", "--offline")
+    with at_work(clerk) as session:
+        catch_up(session)
+        if not has_cards:
+            session.followed = replace(session.follow(), cards=None, is_busy=True)
+        open_era(alone)
+        sent = catch_up(session, "send").delivery
+    assert sent.unproven == {}
+    assert isinstance(sent.stopped, Unreachable) and "has just begun a new era" in str(sent.stopped)
+    assert clerk.ask("outbox", "send")["recorded"] == 1
+    assert set(clerk.states()) == {"accepted"}
+
+
+def test_an_era_that_opens_during_a_renewal_makes_no_receipt_false(alone: Town) -> None:
+    """The first renewal sends the lost entry again, and the second finds it in the new era."""
+    clerk = clerk_in(alone)
+    award(clerk, 1)
+    with at_work(clerk) as session:
+        catch_up(session)
+        put_copy_back(alone)
+        open_era(alone)
+        for _ in range(2):
+            renewal = catch_up(session, "receipts").renewal
+            assert renewal.findings == () and "has just begun a new era" in str(renewal.stopped)
+    clerk.type("outbox", "send")
+    assert checkpoint_in(clerk.entries()[-1].receipt or b"").origin == "test/district/2"
+
+
+def test_a_receipt_of_an_era_without_a_card_is_false(alone: Town) -> None:
+    def postdate(response: Response) -> Response:
+        return replace(response, body=response.body.replace(b"test/district/1", b"test/district/2"))
+
+    clerk = clerk_in(alone)
+    with changing_answers(lose):
+        award(clerk, 1, code=5)
+    with changing_answers(postdate), at_work(clerk) as session:
+        sent = catch_up(session, "send").delivery
+    [error] = sent.unproven.values()
+    assert sent.stopped is None and "has no card for the log test/district/2" in str(error)
 
 
 def test_the_key_of_an_era_that_is_over_proves_only_what_the_next_era_keeps(alone: Town) -> None:
