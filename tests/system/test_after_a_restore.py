@@ -23,6 +23,7 @@ from ledger.records.requests import MS_PER_DAY, slip_id
 from ledger.records.rights import school_prefix
 from ledger.records.slip import link_key, slip_key
 from node.records.store.losses import Loss, Losses
+from node.records.store.new_slips import is_new_entry
 from node.scheduler import finish
 from node.service.node import Node
 from pledger.protocol.messages import ProblemAnswer, Procedure
@@ -439,6 +440,60 @@ def test_a_new_era_that_loses_nothing_lets_nobody_wait(district: District) -> No
     district.serve()
     assert district.father.ask("see")["restores"] == []
     assert district.marks_in_a_week() == {"erased"}
+
+
+def losses_told(slip: HeldSlip) -> int:
+    """Open a slip; return how many losses its page reports, which must be the same before and after."""
+    state = slip.ask("slip_state", signer=slip_key(slip.seed))
+    assert state["state"] == "ready"
+    assert slip.open().ask("see")["restores"] == state["restores"]
+    return len(state["restores"])
+
+
+def test_only_a_slip_that_is_older_than_a_loss_is_warned(district: District) -> None:
+    """All slips are printed on the day of the loss. The resent slip enters the log after the loss too."""
+    clerk = district.clerk
+    backup = district.back_up()
+    [resent] = slips_of(clerk, "7b-01")
+    resent.open()
+    district.restore(backup)
+    [younger] = slips_of(clerk, "7b-01")
+    assert [losses_told(slip) for slip in (younger, resent)] == [0, 1]
+
+
+def test_an_entry_from_before_the_loss_is_no_new_work_even_after_the_resending(district: District) -> None:
+    """Its answer was lost, so it has waited in the outbox until the clerk had resent everything else."""
+    district.restore(district.back_up())
+    catch_up(district.clerk)
+    header = district.clerk.entries()[-1].submission.entry.header
+    with stopped_node(district.agency, district.nodes) as node:
+        assert is_new_entry(node.stores.losses, header)
+        assert not is_new_entry(node.stores.losses, replace(header, created_day=header.created_day - 1))
+
+
+def test_a_slip_is_warned_of_a_loss_that_follows_it(district: District) -> None:
+    district.restore(district.back_up())
+    [slip] = slips_of(district.clerk, "7b-01")
+    district.restore(district.back_up("second night"))
+    catch_up(district.clerk)
+    assert losses_told(slip) == 1
+
+
+def test_a_further_slip_is_warned_only_if_it_was_entered_before_the_loss(district: District) -> None:
+    colleague = colleague_of(district.clerk)
+
+    def further_slip(local_id: str) -> HeldSlip:
+        with at_work(district.clerk) as session:
+            pupils = [session.known_pupil(local_id)]
+            _, [slip] = make_slips(session, pupils, holder="guardian", scope="full", with_further=True)
+        confirm(colleague, slip.entered)
+        return HeldSlip(district.agency.url, slip.seed)
+
+    backup = district.back_up()
+    resent = further_slip(ALENA)
+    district.restore(backup)
+    catch_up(district.clerk, colleague)
+    assert [losses_told(slip) for slip in (resent, further_slip(TIKHON))] == [1, 0]
 
 
 def test_an_older_key_database_is_a_loss(district: District, tmp_path: Path) -> None:

@@ -40,6 +40,7 @@ from node.records.family.shares import shares_of
 from node.records.family.slip_values import all_family_keys, key_value
 from node.records.store.access_journal import ACCESS, Visits
 from node.records.store.losses import Losses, loss_value
+from node.records.store.new_slips import is_new_slip
 from node.records.store.record_stores import RecordStores
 
 
@@ -71,14 +72,16 @@ class FamilyView:
         """Return the data losses to report to a key's holder, once for each day and reason.
 
         A loss is reported until the end of the first later day on which the slip is used. ``visits`` are the
-        hours at which the slip was used. A slip from a later school year cannot have lost any requests.
+        hours at which the slip was used. A slip that is younger than a loss cannot have lost any requests.
         """
+        if key is None or is_new_slip(self.losses, key):
+            return []
         days = (visit // HOURS_A_DAY for visit in visits)
         last_visit = max((day for day in days if day < hour // HOURS_A_DAY), default=0)
         unreported = {
             (loss.day, loss.reason or ""): loss  # the loss that reaches back furthest stays
             for loss in sorted(self.losses.all(), key=lambda loss: -loss.since)
-            if key is not None and key.period <= school_year(day_of(loss.day)) and last_visit <= loss.day
+            if key.period <= school_year(day_of(loss.day)) and last_visit <= loss.day
         }
         return [loss_value(loss, loss.since) for _, loss in sorted(unreported.items())]
 
