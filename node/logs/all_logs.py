@@ -302,10 +302,7 @@ class AllLogs:
             cause = Cause.FORKED if self.forks.is_forked(self._own.origin) else Cause.RESTORED
             self._own.stop(cause, self.forks.reason_to_stop(self._own.origin))
         elif self._stores.leaves.size(str(origin)) and not self._stores.histories.is_void(origin):
-            reason = (
-                f"a later era of this log exists ({origin}): this database was restored or rebuilt, or the "
-                "root key was stolen"
-            )
+            reason = f"a later era of this log exists ({origin}), which this database has not written"
             self._own.stop(Cause.RESTORED, reason)
 
     def check_peer_checkpoint(self, agency: str, note: bytes | None) -> None:
