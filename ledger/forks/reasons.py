@@ -4,6 +4,7 @@ from ledger.sentence import Sentence
 
 KEY_STOLEN = "key_stolen"
 ROOT_CHANGED = "root_changed"
+AFTER_A_THEFT = frozenset({KEY_STOLEN, ROOT_CHANGED})
 AFTER_A_LOSS = frozenset({"restored", "key_lost"})
 """The reasons with which a node may not have fetched the other agencies' logs again yet."""
 REASON_TEXTS = {

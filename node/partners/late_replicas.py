@@ -68,7 +68,7 @@ class LateReplicas:
     def _of_earlier_eras(self, shown: Sequence[bytes]) -> list[Header]:
         """Return the last header of each generation that a key of this log has signed in an earlier era."""
         node_keys = {placed.card.node_key for placed in self._own.sequencer.state.authority.cards}
-        eras = range(read_late_note(self._data).given_up_era + 1, self._own.origin.era)
+        eras = range(1, self._own.origin.era)
         heads = {head.generation: head for head in map(parse_header, shown[:HEADS_MAX]) if head.era in eras}
         return [
             head
@@ -83,13 +83,15 @@ class LateReplicas:
         return parse_end(agency, head, found[head.restorable])
 
     def _note(self, ends: Sequence[ReplicaEnd]) -> None:
-        """Note the replicas with missing decisions for the doctor."""
-        note = read_late_note(self._data)
+        """Note the replicas with missing decisions for the doctor, unless the operator has given them up."""
         late = [end for end in ends if end.is_missing_in(self._stores.database)]
-        found = {late_name(end.agency, end.header.generation): end.header.time_ms // 1000 for end in late}
+        for end in late:
+            self._pause_unless_paused(end.header)
+        note = read_late_note(self._data)
+        wanted = (end for end in late if end.header.era > note.given_up_era)
+        found = {late_name(end.agency, end.header.generation): end.header.time_ms // 1000 for end in wanted}
         if found.keys() - note.found.keys():
             jsonlog.event("replica.late", level=logging.ERROR, agency=late[0].agency)
-            self._pause_unless_paused(max((end.header for end in late), key=lambda header: header.era))
             write_note(self._data / LATE_FILE, replace(note, found=note.found | found))
 
     def _pause_unless_paused(self, header: Header) -> None:

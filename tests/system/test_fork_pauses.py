@@ -12,10 +12,11 @@ from ledger import codec
 from node.partners.segments import LAST_WORDS_FILE
 from node.store import rollback_guard
 from pledger.workspace.tasks.families.slips import cancel_slip, family_of
+from tests.support.agencies import wait_for
 from tests.support.clerks import at_work
 from tests.support.family_slips import slips_of
 from tests.support.operator_commands import ask, files_in, say
-from tests.support.partnered import PARTNERS, District, district
+from tests.support.partnered import PARTNERS, District, district, unreachable
 from tests.support.two_copies import TwoCopies
 
 __all__ = ["district"]
@@ -148,7 +149,8 @@ def unsaved_at_clone(story: Story) -> tuple[str, ...]:
         story.end()
     for name in PARTNERS:
         story.district.nodes.serve(story.district.agencies[name])
-    copies.discover()
+    with unreachable(*PARTNERS):
+        copies.discover()
     return ("another copy of the node has taken decisions",)
 
 
@@ -183,8 +185,11 @@ def switched_on_afterwards(story: Story) -> tuple[str, ...]:
     copies.work_at_server()
     copies.work_at_clone()
     (copies.clone / "node.toml").write_text(settings)
+    with copies.clone_in_place():
+        story.district.serve("district")
+        wait_for(story.district.is_replicated, "the partners")
     copies.discover()
-    return (NO_LAST_WORD,)
+    return ("has run without partners",)
 
 
 def withdrawal_only_in_a_replica(story: Story) -> tuple[str, ...]:

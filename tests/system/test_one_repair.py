@@ -68,6 +68,7 @@ def test_a_snapshot_from_before_new_keys_is_no_theft_and_loses_nothing(
         said = say("node", "doctor", *district.here[:2], code=3)
         assert "stolen" not in said and "node restore" not in said
         assert "Nothing was changed" in say("repair", *district.here, "--yes", code=2)
+        assert change is change_keys or not ask("repair", *district.here, "--dry-run")["doubts"]
         remedy.type("pledger repair", district.nodes, ROOT_KEY=district.root)
     district.serve()
     assert (district.open_link(living), district.open_link(ended)) == ("open", "ended")
@@ -106,20 +107,35 @@ def test_a_preview_opens_the_replica_beside_the_running_node(district: District,
 
 
 def test_the_node_refuses_a_plan_whose_promise_no_longer_holds(district: District, tmp_path: Path) -> None:
-    """After a theft nobody asks the partners. The node finds their decision only at its start."""
+    """A copy of the folder runs between the signature and the start."""
+    directory = district.agency.directory
+    living, ended = district.new_link(), district.new_link()
+    district.stop()
+    image = shutil.copytree(directory, tmp_path / "image")
+    assert ask("repair", "--reason", "wrong_hour", *district.here, "--yes")["is_paused"] is False
+    signed = directory.rename(tmp_path / "signed")
+    image.rename(directory)
+    district.serve("district")
+    district.end_link(ended)
+    put_back(district, signed)
+    district.nodes.serve(district.agency)
+    wait_for(lambda: "would pause families now" in (district.agency.status()["opening"] or ""), "a refusal")
+    with ending("restore", district.agency) as remedy:
+        remedy.type("pledger repair", district.nodes, ROOT_KEY=district.root)
+    district.serve()
+    assert (district.open_link(living), district.open_link(ended)) == ("open", "ended")
+
+
+@long
+def test_a_theft_on_a_snapshot_announces_its_pause(district: District, tmp_path: Path) -> None:
     link = district.new_link()
     image = snapshot_of(district, tmp_path)
     district.end_link(link)
     put_back(district, image)
-    repair = ("repair", "--reason", "key_stolen", *district.here, "--yes")
-    assert ask(*repair, "--no-fetch")["is_paused"] is False
-    district.nodes.serve(district.agency)
-    wait_for(
-        lambda: "it would pause families now" in (district.agency.status()["opening"] or ""), "a refusal"
-    )
-    assert ask(*repair)["is_paused"] is True
-    district.serve()
-    assert district.open_link(link) == "paused"
+    done = ask("repair", "--reason", "key_stolen", *district.here, "--yes")
+    assert (done["source"], done["is_paused"]) == ("database", True)
+    district.serve("district")
+    assert district.open_link(link) == "paused" and "lost_decisions" not in findings(district)
 
 
 def lose_with_sport_away(district: District) -> tuple[bytes, bytes]:
@@ -148,7 +164,7 @@ def test_a_partner_that_returns_with_decisions_is_a_finding_until_the_school_is_
     clerk = district.clerk
     with ending("lost_decisions", district.agency) as remedy:
         assert "Ask each family" not in clerk.type("outbox", "send").output
-        assert "an earlier one has lost confirmed" in say(
+        assert "an earlier repair has given up" in say(
             "node", "restore", "--check", *district.here, code=None
         )
         assert ask("repair", *district.here, "--dry-run")["families"] == 1
@@ -169,7 +185,9 @@ def test_the_next_restore_announces_the_pause_that_it_causes(district: District)
     """Its era closes the branch that sport has brought back."""
     lose_with_sport_away(district)
     district.serve()
-    district.clerk.ask("outbox", "send")
+    wait_for(
+        lambda: district.clerk.ask("outbox", "send") and not district.mother.ask("see")["waits"], "the school"
+    )
     link = district.new_link()
     district.stop()
     is_paused = ask("node", "restore", *district.here, "--yes")["is_paused"]
@@ -238,7 +256,7 @@ def test_partners_that_lose_power_in_turn_cause_no_pause(
 def test_a_lost_folder_gets_the_address_that_its_card_and_its_replica_agree_on(district: District) -> None:
     directory = district.agency.directory
     url = district.agency.url.replace("127.0.0.1", "localhost")
-    ask("agency", "card", "--url", url, *district.here, "--yes")
+    ask("agency", "card", "--url", url, *district.here)
     district.serve()
     accept(district.agency, district.agency.grant("after the move"))
     district.lose()

@@ -15,13 +15,13 @@ from cli.commands.agency.repair_text import (
     plan_tables,
     plan_value,
 )
-from cli.commands.agency.signed_records import AFTER_A_THEFT, plan_table
+from cli.commands.agency.signed_records import plan_table
 from cli.commands.agency.source_text import time_text
 from cli.commands.agency.theft_text import grant_lines, new_root_lines, secret_lines, theft_value
 from cli.terminal import output
 from cli.wording.answer import Part
 from ledger.errors import StoreError
-from ledger.forks.reasons import KEY_STOLEN
+from ledger.forks.reasons import AFTER_A_THEFT, KEY_STOLEN
 from ledger.governance.public_records import card_in
 from node.admin.repair.diagnosis import RESTORED, EraOutcome
 from node.admin.repair.eras import FORK

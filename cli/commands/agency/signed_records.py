@@ -7,7 +7,7 @@ from cli.terminal.options import is_typed
 from cli.wording.answer import Table
 from ledger.days import hour_text
 from ledger.forks.branches import START
-from ledger.forks.reasons import KEY_STOLEN, ROOT_CHANGED
+from ledger.forks.reasons import AFTER_A_THEFT
 from ledger.governance.public_records import (
     KEYS_MAX,
     Adopt,
@@ -22,8 +22,6 @@ from node.directory.config import Config
 from node.reconcile.new_era import PlannedEra
 from node.service.agency_files import has_new_root_key
 from pledger.i18n import say
-
-AFTER_A_THEFT = (KEY_STOLEN, ROOT_CHANGED)
 
 _Rows = Iterator[tuple[str, str]]
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from ledger.errors import Malformed, MissingData, StoreError
-from ledger.forks.reasons import KEY_STOLEN, ROOT_CHANGED
+from ledger.forks.reasons import AFTER_A_THEFT
 from ledger.sentence import Sentence
 from node.admin.folder.keys import RootKey, check_root_key
 from node.admin.membership.admit_applicants import fetch_rosters
@@ -182,7 +182,7 @@ class _Repair:
         evidence = Evidence(
             proof="fork" if self.recovery.is_fork else "none",
             held=self.recovery.held,
-            gives_up_replicas=wishes.ignores_replicas or source.reason in (KEY_STOLEN, ROOT_CHANGED),
+            gives_up_replicas=wishes.ignores_replicas or source.reason in AFTER_A_THEFT,
         )
         return self._open_era(RepairPlan(source=source, config=config, decision=decision), evidence)
 

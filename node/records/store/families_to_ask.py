@@ -6,6 +6,7 @@
 import os
 from collections.abc import Set
 from contextlib import suppress
+from hashlib import sha256
 
 from ledger import codec, crypto
 from ledger.errors import VerificationError
@@ -33,4 +34,5 @@ def pupils_to_ask(keys: KeyStore, note: ToldNote, day: int) -> set[bytes]:
 
 
 def _key(keys: KeyStore) -> bytes:
-    return keys.identity_tag(bytes(PSEUDONYM_BYTES), codec.encode(["families to ask"]))
+    tag = keys.identity_tag(bytes(PSEUDONYM_BYTES), codec.encode(["families to ask"]))
+    return sha256(tag).digest()
