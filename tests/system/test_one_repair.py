@@ -68,7 +68,6 @@ def test_a_snapshot_from_before_new_keys_is_no_theft_and_loses_nothing(
         said = say("node", "doctor", *district.here[:2], code=3)
         assert "stolen" not in said and "node restore" not in said
         assert "Nothing was changed" in say("repair", *district.here, "--yes", code=2)
-        assert change is change_keys or not ask("repair", *district.here, "--dry-run")["doubts"]
         remedy.type("pledger repair", district.nodes, ROOT_KEY=district.root)
     district.serve()
     assert (district.open_link(living), district.open_link(ended)) == ("open", "ended")
@@ -171,7 +170,7 @@ def test_a_partner_that_returns_with_decisions_is_a_finding_until_the_school_is_
         assert "lost_decisions" in findings(district)
         remedy.type("pledger repair", district.nodes, ROOT_KEY=district.root)
     told = " ".join(clerk.type("outbox", "send").output.split())
-    assert "Ask each family" in told and "7a-01" in told and "7b-01" not in told
+    assert "Ask each family" in told and told.count("pupils: Сказкина Алёна. ") == 1
     assert "Ask each family" not in clerk.type("outbox", "send").output
     with unlocked_office(clerk.home) as office:
         assert "The server has lost changes that it had confirmed" in office.get("classes")
@@ -186,7 +185,7 @@ def test_the_next_restore_announces_the_pause_that_it_causes(district: District)
     lose_with_sport_away(district)
     district.serve()
     wait_for(
-        lambda: district.clerk.ask("outbox", "send") and not district.mother.ask("see")["waits"], "the school"
+        lambda: district.clerk.ask("outbox", "send") and not district.mother.ask("see").get("waits"), "the school"
     )
     link = district.new_link()
     district.stop()

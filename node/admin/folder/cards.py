@@ -149,10 +149,11 @@ def post_entry(
     """
     rosters = load_rosters(config)[0]
     before = card_in_force(config).card
+    records = map(parse_governance, entry.bodies)
+    # First, so that each replica with the card has its note too.
+    note_own_cards(config.directory, [record for record in records if isinstance(record, Card)])
     with own_client(config, url) as client:
         receipt = client.run(submit(format_submission(Submission(entry=entry), before.sealing_key)))
-        records = map(parse_governance, entry.bodies)
-        note_own_cards(config.directory, [record for record in records if isinstance(record, Card)])
         cards = client.run(read_cards(rosters, rosters[0].hash))
         place = client.run(prove_place(receipt, entry.header.entry_id, config.agency, cards))
     after = cards.newest.get(config.agency, before)
