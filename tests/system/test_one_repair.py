@@ -185,7 +185,8 @@ def test_the_next_restore_announces_the_pause_that_it_causes(district: District)
     lose_with_sport_away(district)
     district.serve()
     wait_for(
-        lambda: district.clerk.ask("outbox", "send") and not district.mother.ask("see").get("waits"), "the school"
+        lambda: district.clerk.ask("outbox", "send") and not district.mother.ask("see").get("waits"),
+        "the school",
     )
     link = district.new_link()
     district.stop()

@@ -13,7 +13,7 @@ from node.admin.reach.clone_check import CopyCheck
 from node.admin.repair.diagnosis import EraOutcome
 from node.admin.repair.eras import EraDecision
 from node.admin.repair.offers import Offers
-from node.admin.repair.restore import UnconfirmedAddress
+from node.admin.repair.restore import AddressFromCard
 from node.admin.repair.sources import FindBackup, HeldCopies, Sources
 from node.admin.repair.unpacking import OldSettings
 from node.directory.config import Config
@@ -22,7 +22,7 @@ from node.reconcile.new_era import PlannedEra
 from node.store.extent import Extent
 from pledger.errors import Usage
 
-type Rebuild = Callable[[Path], UnconfirmedAddress | None]
+type Rebuild = Callable[[Path], AddressFromCard | None]
 """Writes a lost folder's settings and rosters into a folder, as `restore.rebuild_directory` does."""
 type Goal = Literal["sign", "draft", "preview"]
 type Step = Literal["downloading", "unpacking", "fetching", "verifying"]
