@@ -492,7 +492,8 @@ def test_a_repair_refuses_to_build_on_what_a_vote_has_cut_off(game: Game, on: in
     directory = game.agencies.directory(LIAR)
     write_secret(directory / "keys" / "root.key", game.truth.world.root_names[LIAR], "root")
     before = files_in(directory)
-    said = say("repair", "--yes", "--no-fetch", "--ignore-other-copy", "--dir", directory, code=4)
+    alone = ("--no-fetch", "--ignore-replicas", "--ignore-other-copy")
+    said = say("repair", "--yes", *alone, "--dir", directory, code=4)
     assert "vote on another root key" in said
     assert files_in(directory) == before
     game.heal(expels=False)

@@ -23,6 +23,7 @@ from tests.support.damaged_records import DELETED, SPOILT, damage, has_body, mis
 from tests.support.office_client import unlocked_office
 from tests.support.operator_commands import ask, founded
 from tests.support.pupil_changes import at_work
+from tests.support.rest import wait_cleared
 from tests.support.served_district import ALENA, MARKS, District, catch_up, kinds_seen
 from tests.support.town import AWARD
 
@@ -221,6 +222,7 @@ def test_a_leavers_refused_entries_cost_one_request_and_are_called_lost(district
     end_the_wait(district, clerk, colleague)
     said = clerk.type("outbox", "send", code=4).stderr
     assert said.count("did not accept this computer's copy") == 1
+    wait_cleared(district.agency)
     assert clerk.ask("verify", first.hex())["fate"] == "lost"
 
 

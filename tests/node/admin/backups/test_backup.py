@@ -187,7 +187,7 @@ def test_a_backup_of_a_damaged_record_is_refused_and_told(running: tuple[Agency,
         night(agency, 2, keep=1)
     assert list(good.parent.iterdir()) == [good]
     assert set(findings(agency)) == {"healing"}
-    assert f"node restore {good} " in findings(agency)["healing"]["do"]
+    assert "pledger repair " in findings(agency)["healing"]["do"]
 
 
 def test_backups_of_an_empty_database_push_out_no_good_one(running: tuple[Agency, Node]) -> None:
