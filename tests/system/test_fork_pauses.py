@@ -15,7 +15,7 @@ from pledger.workspace.tasks.families.slips import cancel_slip, family_of
 from tests.support.agencies import wait_for
 from tests.support.clerks import at_work
 from tests.support.family_slips import slips_of
-from tests.support.operator_commands import ask, files_in, say
+from tests.support.operator_commands import accept, ask, files_in, say
 from tests.support.partnered import PARTNERS, District, district, unreachable
 from tests.support.two_copies import TwoCopies
 
@@ -138,6 +138,20 @@ def new_slip(story: Story) -> tuple[str, ...]:
     return ("staff may have changed a slip or withdrawn a record",)
 
 
+def pupil_left(story: Story) -> tuple[str, ...]:
+    """A leaving hides the school's later results from the family."""
+    leaving = ("append", "transfer", "--pupil", "7a-01", "exit_type=other", "date=today")
+    story.copies.fork(lambda: story.district.clerk.ask(*leaving))
+    return ("staff may have changed a slip or withdrawn a record",)
+
+
+def rejected_entry(story: Story) -> tuple[str, ...]:
+    """The server has taken a record by a key whose revocation at the clone is certified."""
+    agency, clerk = story.district.agency, story.district.clerk
+    story.copies.fork(lambda: accept(agency, agency.revoke(clerk.name)), lambda: clerk.ask(*ESSAY, code=None))
+    return ("the new era rejects entries",)
+
+
 def unsaved_at_clone(story: Story) -> tuple[str, ...]:
     """Only the clone's last word knows of the decision."""
     copies = story.copies
@@ -248,6 +262,8 @@ def stolen_keys(story: Story) -> tuple[str, ...]:
             pytest.param(way, marks=long)
             for way in (
                 new_slip,
+                pupil_left,
+                rejected_entry,
                 unsaved_at_clone,
                 switched_on_afterwards,
                 withdrawal_only_in_a_replica,
@@ -266,6 +282,21 @@ def test_in_any_doubt_the_repair_says_why_and_pauses(
     done = story.repair(*options)
     assert done["is_paused"] and any(reason in doubt for doubt in done["doubts"]), done["doubts"]
     assert story.links() == ("paused", "paused")
+
+
+@long
+def test_a_fork_of_which_only_the_proof_is_known_is_a_doubt(
+    story: Story, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    copies, district = story.copies, story.district
+    copies.work_at_server()
+    copies.work_at_clone()
+    monkeypatch.setattr("node.logs.fork_detection.Forks.store_branch", lambda *_: None)
+    district.nodes.serve(district.agency)
+    wait_for(lambda: any(log["fork"] for log in district.agency.status()["logs"]), "the proof of the fork")
+    copies.stop("district")
+    doubts = ask("repair", *district.here, "--dry-run", "--no-fetch")["doubts"]
+    assert any(NO_LAST_WORD in doubt for doubt in doubts), doubts
 
 
 def test_a_silent_partner_stops_the_repair_until_it_is_given_up(story: Story) -> None:
