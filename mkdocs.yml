@@ -55,7 +55,7 @@ nav:
       - Operators:
           - Running a node: guides/OPERATOR.md
           - Your own kinds of records: guides/OWN_KINDS.md
-          - Forks and stolen keys: guides/ERAS.md
+          - When something has happened: guides/RECOVERY.md
           - PostgreSQL: guides/POSTGRESQL.md
           - Containers: repository/docker/README.md
       - Auditors:
@@ -76,7 +76,7 @@ nav:
           - Портфолио ребёнка: ru/FAMILY.md
       - Оператору:
           - Работа узла: ru/OPERATOR.md
-          - Раздвоения и украденные ключи: ru/ERAS.md
+          - Если что-то случилось: ru/RECOVERY.md
           - PostgreSQL: ru/POSTGRESQL.md
       - Справочник:
           - Команды: ru/COMMANDS.md

@@ -402,7 +402,7 @@ class Game:
         self.agencies.rebuild(name)
 
     def _take_log_back(self) -> None:
-        """Do what docs/guides/ERAS.md tells an operator who knows which of his keys were stolen."""
+        """Do what docs/guides/RECOVERY.md tells an operator who knows which of his keys were stolen."""
         if LIAR not in self.agencies.running:
             self._rebuild(LIAR)
             self.laws.note_lost_disk(self.agencies.fork_choice(LIAR, LIAR).branches)

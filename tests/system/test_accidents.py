@@ -11,13 +11,13 @@ from cli.terminal import output
 from node.directory.config import load_config
 from node.own_log.keyring import needed_keys
 from node.service.agency_files import card_in_force
+from tests.docs.guides import FORKED, recovery_section
 from tests.drill.accidents import Drill
 from tests.drill.families import Families
 from tests.drill.oracle import check_end, check_readable
 from tests.drill.region import Region
 from tests.drill.server import Server
 from tests.support.agencies import wait_for
-from tests.support.documents import read_document
 from tests.support.operator_commands import ask
 
 pytestmark = pytest.mark.slow
@@ -116,9 +116,9 @@ def test_a_clones_entries_are_moved_while_the_clerks_computer_is_off(drill: Dril
 
 @pytest.mark.parametrize("language", ["en", pytest.param("ru", marks=pytest.mark.long)])
 def test_the_example_in_the_guide(drill: Drill, clone: Server, language: str) -> None:
-    """Each ``text`` block of ERAS.md is on the screen after the command before it, up to a line's "…"."""
+    """Each ``text`` block is on the screen after the command before it, up to a line's "…"."""
     screen = ""
-    for kind, block in re.findall(r"(?ms)^```(\w+)\n(.*?)^```", read_document("ERAS", language)):
+    for kind, block in re.findall(r"(?ms)^```(\w+)\n(.*?)^```", recovery_section(FORKED, language)):
         server = clone if clone.is_enabled else drill.district
         own = {"/var/lib/pledger/district": server.directory, "https://school.example": server.web.url}
         for name, value in {**own, "region/": "test/"}.items():

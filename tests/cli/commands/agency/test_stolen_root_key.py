@@ -1,4 +1,4 @@
-"""A thief of the root key posts to the honest node. The operators vote and repair, as ERAS.md says."""
+"""A thief of the root key posts to the honest node. The operators vote and repair, as RECOVERY.md says."""
 
 import re
 from dataclasses import dataclass, replace
