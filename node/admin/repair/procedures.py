@@ -146,8 +146,8 @@ class _Repair:
             or wishes.decision.reason_code not in _PLAIN
         ):
             raise Usage(
-                "the node's database has to be replaced first, so nothing was changed. Type pledger repair "
-                "without --reason, --rotate, --revoke and --registrar, and then this command again"
+                "the node's database has to be replaced first, so nothing was changed. Repair once "
+                "without --reason, --rotate, --revoke and --registrar, and then type this command again"
             )
         if wishes.goal == "preview":
             return
@@ -324,9 +324,7 @@ class _Repair:
         self._draft(config, planned, pause)
         for _ in range(PLANS_MAX):
             earlier = plan
-            planned, plan, pause = self._plan_era(
-                plan, evidence
-            )  # with the same keys, but the log may have grown
+            planned, plan, pause = self._plan_era(plan, evidence)  # same keys, but the log may have grown
             operator.confirm(plan, earlier)
             signed = eras.sign_opening(self._draft(config, planned, pause), root)
             eras.install_opening(config, signed, copies=self.wishes.copies)
