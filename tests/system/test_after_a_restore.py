@@ -51,7 +51,7 @@ from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.going_back import DatabaseCopy
 from tests.support.office_client import unlocked_office
 from tests.support.office_pages import certificate_of, open_pupil
-from tests.support.operator_commands import ask, founded
+from tests.support.operator_commands import ask, founded, say
 from tests.support.postgres_server import PostgresServer
 from tests.support.pupil_changes import at_work
 from tests.support.served_district import ALENA, MARKS, TIKHON, District, catch_up, kinds_seen, today
@@ -235,7 +235,9 @@ def test_staff_are_told_the_way_out_if_the_same_backup_is_restored_twice(distric
     catch_up(district.clerk)
     district.restore(backup)
     said = district.clerk.type("outbox", "send", code=None)
-    assert "pledger repair --reason restored" in " ".join(said.stderr.split())
+    assert "pledger node doctor" in " ".join(said.stderr.split())
+    advice = say("node", "doctor", "--dir", district.agency.directory, code=None)
+    assert "may be an old copy: pledger repair --reason restored" in " ".join(advice.split())
     assert kinds_seen(district.father) == set()
     district.node.stop()
     ask("repair", "--dir", district.agency.directory, "--reason", "restored", "--yes")

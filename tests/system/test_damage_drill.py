@@ -229,6 +229,8 @@ def drill(memory: Path) -> Iterator[Drill]:
             (f"data/{status_files.BEHIND_FILE}", status_files.BehindNote(database="another", **extent)),
             (f"data/{status_files.PAUSED_FILE}", status_files.PausedNote(loss="00")),
             (f"data/{status_files.GIVEN_UP_FILE}", status_files.GivenUpNote(loss="00", keys=[])),
+            (f"data/{status_files.LATE_FILE}", status_files.LateNote()),
+            (f"data/{status_files.TOLD_FILE}", status_files.ToldNote()),
             (status_files.OLD_STORES_FILE, status_files.OldStoresNote(addresses=[])),
         ):
             status_files.write_note(agency.directory / name, note)

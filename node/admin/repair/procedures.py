@@ -173,8 +173,7 @@ class _Repair:
         config = load_config(wishes.directory)
         decision = replace(wishes.decision, reason_code=source.reason)
         if wishes.fetches:
-            is_preview = wishes.goal == "preview"
-            diagnosis.fetch_own_log(config, source.reason, self.operator.passphrase, is_preview=is_preview)
+            self._fetch_own_log(config, source.reason)
         if in_doubt := eras.registrars_in_doubt(config, decision, self.operator.now()):
             decision = self.operator.review_registrars(in_doubt, decision)
         for warning in limit_warnings(config, self.operator.see_warning):
@@ -280,6 +279,16 @@ class _Repair:
             )
             evidence = Evidence(doubts=[completeness.OF_NEW_KEYS], gives_up_replicas=True)
             return self._open_staged_era(plan, evidence)
+
+    def _fetch_own_log(self, config: Config, reason: str) -> None:
+        """Fetch the rest of the log into the node's database. A preview can do without it."""
+        is_preview = self.wishes.goal == "preview"
+        try:
+            diagnosis.fetch_own_log(config, reason, self.operator.passphrase, is_preview=is_preview)
+        except MissingData as error:
+            if not is_preview:
+                raise
+            self.operator.see_warning(Sentence("the plan may lack entries: {problem}", error))
 
     def _fetch_log(self, staged: Config) -> bool:
         """Fetch the rest of the log into a staging folder; return whether there was any."""

@@ -144,13 +144,15 @@ def theft(tmp_path: Path, nodes: Nodes) -> Theft:
 
 
 def test_a_restarted_node_stays_read_only_and_gets_the_new_roster(theft: Theft, nodes: Nodes) -> None:
-    assert "stolen" in nodes.serve(theft.owner).status()["waiting"]
+    assert "a later era of this log exists" in nodes.serve(theft.owner).status()["waiting"]
     with ending("foreign_era", theft.owner) as remedy:
         assert "stolen" in remedy.text and "elsewhere" in remedy.text
         remedy.quote("--last-era district=1 ")
         new_root = theft.vote()
-    assert "pledger repair" in findings(theft.owner)["keys"]
-    assert ask("repair", "--dir", theft.owner.directory, *new_root, "--yes")["is_open"]
+    with ending("repair", theft.owner) as remedy:
+        assert "the roster names a new root key" in remedy.text
+        remedy.quote("pledger repair")
+        assert ask("repair", "--dir", theft.owner.directory, *new_root, "--yes")["is_open"]
 
 
 @pytest.mark.parametrize(
@@ -216,7 +218,7 @@ def test_a_refused_restore_keeps_the_old_keys(tmp_path: Path, nodes: Nodes) -> N
     (district.directory / "data" / "log.db").unlink()
     before = contents(district.directory)
     root = ("--root-key", district.directory / "keys" / "root.key")
-    assert "newest backup" in say(
+    assert "run pledger node doctor" in say(
         "node", "restore", "--dir", district.directory, *root, "--new-keys", "--yes", code=3
     )
     assert contents(district.directory) == before
