@@ -1,6 +1,7 @@
 """The steps of a sequence: accidents, the work between them, and the remedy."""
 
 import os
+import re
 import shutil
 import time
 from collections.abc import Callable, Sequence
@@ -13,9 +14,10 @@ from ledger.errors import LedgerError
 from node.directory.config import load_config
 from node.partners.segments import SegmentFolder
 from node.store.connect import open_database
-from tests.drill import damage, destruction, forger, root_thief
+from tests.drill import clones, damage, destruction, forger, root_thief
 from tests.drill.families import Families
-from tests.drill.operators import Interrupted, Operators
+from tests.drill.late_partner import LatePartner
+from tests.drill.operators import PATIENCE_S, Interrupted, Operators
 from tests.drill.oracle import check_not_in_log
 from tests.drill.region import Region, accepted_marks, send_to
 from tests.drill.server import Server
@@ -24,6 +26,9 @@ from tests.drill.visitors import Visitors
 from tests.support.agencies import wait_for
 from tests.support.going_back import DatabaseCopy
 from tests.support.postgres_server import PostgresServer, find_programs
+
+BETWEEN_RESTARTS_S = 2
+"""A partner's break reaches the repair as an age, so two breaks must lie further apart than an answer takes."""
 
 
 class Drill:
@@ -41,6 +46,8 @@ class Drill:
         """What the remedy has to bring back from a replica, unless a further accident loses data."""
         self.healing: damage.Healing | None = None
         """The damage that has to heal, unless a further accident loses data."""
+        self.late: LatePartner | None = None
+        """The partner whose return the remedy has to deal with."""
         self._families = families
         self._postgres = dict[str, PostgresServer]()
         """The server of each of the district's databases, by its address."""
@@ -62,12 +69,12 @@ class Drill:
         with suppress(Interrupted):
             self.operators.mend(commands_max)
             self.region.check_confirmed()
-            assert self.region.confirmed.restore is None, "the list of what was confirmed is not checked"
+            self.region.check_promises(is_mended=True)
+            self.region.pauses.waiting = None  # a killed command has not signed it
+            self._mend_late_partner()
             self.commands[tuple(self.unmended)] = len(self.operators.typed)
             self.operators.typed.clear()
             self.unmended.clear()
-            if self.region.confirmed.is_promised():
-                self.region.note_newest_loss()
             self.district.remove_fuses()
             if self.survivors is not None:
                 self.survivors.check()
@@ -75,6 +82,14 @@ class Drill:
             if self.healing is not None:
                 self.healing.check()
                 self.healing = None
+
+    def _mend_late_partner(self) -> None:
+        """The operator runs the doctor again when the node has compared with the partner."""
+        late, self.late = self.late, None
+        if late is not None and late.is_lost:
+            wait_for(late.is_noticed, "the node to notice the late replica", PATIENCE_S)
+            self.operators.mend()
+            late.check_clerks_told()
 
     # Work, which may fail while an accident is not mended
 
@@ -129,7 +144,6 @@ class Drill:
     def replication_just_off(self) -> None:
         """The replicas stay, and get out of date. The screen shows their time to the minute."""
         self.region.has_replicas = False
-        self.region.confirmed.clear()
         for server in self.region.servers:
             server.configure(replication=False)
             server.systemctl("restart")
@@ -197,6 +211,21 @@ class Drill:
             self.region.at_node |= self.region.backed_up
             self.region.backed_up.clear()
 
+    def partners_restart(self) -> None:
+        """The disk dies. Before the new one has come, each partner restarts, one after the other."""
+        self._need_rest()
+        self.survivors = Survivors(self.region, self._families)
+        _lose_disk(self.district)
+        for partner in self.region.partners:
+            self.region.pause(BETWEEN_RESTARTS_S)
+            partner.systemctl("restart")
+
+    def late_partner(self, seed: int) -> None:
+        """One partner alone confirms a decision. The disk dies, and that partner returns after the repair."""
+        self._need_rest()
+        self.late = LatePartner(self.region, self._families, Random(seed))
+        self.dead_disk()
+
     def lost_server_and_replicas(self) -> None:
         """Only new keys are left. No seed draws this, because the families' oracle expects their links."""
         self.lost_server()
@@ -223,7 +252,8 @@ class Drill:
     def snapshot_put_back(self, name: str = "snapshot") -> None:
         self.dead_disk()
         shutil.copytree(self.region.folder / name, self.district.directory.parent, dirs_exist_ok=True)
-        self._families.note_snapshot()
+        if not self.region.is_replicated:
+            self._families.note_snapshot()
         self.region.was_rolled_back = True
 
     def snapshot_put_back_and_boot(self) -> None:
@@ -263,6 +293,21 @@ class Drill:
         card = f"agency card --url {self.district.web.url} --root-key {self.district.root_key}"
         self.operators.intend(card, insists=False)
 
+    def new_keys(self) -> None:
+        """The operator signs new keys for the node, as the manual says. The snapshots are older."""
+        self._need_rest()
+        district = self.district
+        card = f"card{next(self.region.numbers)}"
+        drafted = district.type(f"pledger agency card --rotate witness --rotate node -o {card}.draft")
+        assert drafted.code == 0
+        registrars = " ".join(re.findall(r"--registrar \w+", drafted.text))
+        district.systemctl("restart")
+        wait_for(lambda: district.status().get("is_sequencing"), "the node to record again")
+        sign = f"pledger agency sign {card}.draft --root-key {district.root_key} {registrars} -o {card}.entry"
+        assert district.type(sign).code == 0
+        assert district.type(f"pledger agency post {card}.entry").code == 0
+        self.region.wait_for_rest()
+
     def address_in_settings(self) -> None:
         _move(self.district)
 
@@ -292,6 +337,10 @@ class Drill:
         self.district.systemctl("start")
         region.record(region.clerks[0])
 
+    def decision_at_clone(self, way: str) -> None:
+        self._need_rest()
+        clones.decide_at_clone(self.region, self._families, way)
+
     def restore_beside(self) -> None:
         """Somebody takes the running node for dead, and restores it on a second machine."""
         if set(self.unmended) - {"expired_certificate", "lost_answer", "partner_vanishes"}:
@@ -300,7 +349,7 @@ class Drill:
         assert twin.back_up().code == 0  # for the settings in it: two machines share no port
         _lose_disk(twin)
         backup = max(twin.backups.glob("*.backup"))
-        screen = twin.type(f"pledger node restore {backup} --keys {twin.key_copy} --dir {twin.directory}")
+        screen = twin.type(f"pledger repair --backup {backup} --keys {twin.key_copy} --dir {twin.directory}")
         assert screen.code and not twin.directory.exists(), "a node was restored beside the running one"
 
     def agency_leaves(self) -> None:
@@ -474,11 +523,7 @@ class Drill:
     def _expect_restore(self) -> None:
         """A replica has to bring back everything, and a backup only what it has."""
         region = self.region
-        if (
-            len(region.servers) > 1
-            and not region.has_left
-            and load_config(self.district.directory).replication
-        ):
+        if region.is_replicated:
             self.survivors = Survivors(region, self._families)
         else:
             region.at_node.clear()

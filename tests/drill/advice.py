@@ -25,6 +25,7 @@ _IN_WORDS = re.compile(
     r"|confirm the list of slips|write its address into|[Pp]ut (?:that|their) passphrase into"
     r"|Give your public key to the registrar|again without the root key|add --cut-off|address with --url"
     r"|Copy the settings that you need|restore with --new-keys"
+    r"|(?:stop the node and )?add:? (?:--ignore-replicas|--replica 1|--without \w+(?: --without \w+)*)"
 )
 _LOOKS = re.compile(
     r"pledger (?:node doctor|office|outbox list|staff list|show|log|status)\b|.*--help|pledger roster draft$"

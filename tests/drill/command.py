@@ -59,7 +59,11 @@ def _summary(outcomes: Sequence[Outcome]) -> Iterator[str]:
             name = accidents[0] if len(accidents) == 1 else f"{len(accidents)} accidents at once"
             most[name] = max(most[name], count)
     yield from (f"{count:5} {name}" for name, count in most.most_common())
-    yield f"Confirmations that were found after a restore: {sum(len(outcome.found) for outcome in outcomes)}"
+    yield f"Confirmations that were found after a repair: {sum(len(outcome.found) for outcome in outcomes)}"
+    repairs = [repair for outcome in outcomes for repair in outcome.repairs]
+    paused = [repair for repair in repairs if repair.is_paused]
+    needless = sum(not repair.has_lost for repair in paused)
+    yield f"{len(repairs)} repairs opened an era; {len(paused)} paused, and {needless} of these had lost nothing"
     failed = sum(bool(outcome.failure) for outcome in outcomes)
     kills = sum(outcome.kills for outcome in outcomes)
     yield f"{failed} of {len(outcomes)} sequences fail; {kills} processes were killed in a remedy"

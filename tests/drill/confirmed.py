@@ -1,4 +1,4 @@
-"""Keeps the list of all that the district's node has confirmed, and looks for it after a restore.
+"""Keeps the list of all that the district's node has confirmed, and looks for it after each repair.
 
 Clerks, families and the registrar act in the drill's own process, so the drill sees the headers of their
 answers. The list is checked by requests that use no workspace, before any clerk's computer sends anything.
@@ -14,9 +14,7 @@ from pledger.client import http_exchange
 from pledger.protocol.entries import BATCH_PATH, ENTRIES_PATH
 from pledger.protocol.messages import UNSAVED, Request, Response
 from pledger.protocol.signed_request import REQUESTS_PATH
-
-NOTHING_PAUSED = "nothing is paused"
-"""What a whole restore prints."""
+from tests.drill.pauses import Repair
 
 
 @dataclass
@@ -46,13 +44,30 @@ def watched_answers() -> Iterator[Answers]:
         yield answers
 
 
-@dataclass(frozen=True, slots=True)
-class Restore:
-    """What a restore has printed, and what the drill knows about it."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Excuses:
+    """What the unmended accidents allow. By default a promise ends only if the operator gives it up."""
 
-    is_whole: bool | None
-    """None if the command was killed."""
-    is_partner_silent: bool
+    may_pause: bool = True
+    may_lose: bool = False
+    """Whether a pause is excuse enough, because no partner need have everything."""
+    may_go_unnoticed: bool = False
+    """Whether the whole machine has gone back, and no partner need know better."""
+    needs_resending: bool = False
+    """Whether the node may lack the work of staff until their computers have connected."""
+    losses: frozenset[str] = frozenset()
+    """The causes for which the node may pause without a plan."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Promise:
+    """Something that the node has confirmed."""
+
+    is_kept: Callable[[], bool]
+    is_paused: Callable[[], bool]
+    """Whether the node still has it, and only waits for the family to confirm it."""
+    is_resent: bool
+    """Whether a computer of the staff sends it again."""
 
 
 @dataclass
@@ -60,45 +75,48 @@ class ConfirmedList:
     """The promises of the district's node, by a text that says what was promised."""
 
     note: Callable[[str], None]
-    is_promised: Callable[[], bool] = lambda: False
-    """Whether the agency has partners, and no accident is unmended that may rightly undo a confirmation."""
-    restore: Restore | None = None
-    """The last restore, until the list has been checked."""
+    excuses: Callable[[], Excuses] | None = None
+    """Nothing is promised without it."""
     found: list[str] = field(default_factory=list)
-    """The promises that were found after a restore."""
-    _promises: dict[str, tuple[Callable[[], bool], bool]] = field(default_factory=dict)
+    """The promises that were found after a repair."""
+    _promises: dict[str, Promise] = field(default_factory=dict)
 
-    def add(self, text: str, is_kept: Callable[[], bool], *, may_pause: bool = False) -> None:
-        """With ``may_pause``, the promise ends with a restore that says that it pauses."""
-        if self.is_promised():
-            self._promises[text] = is_kept, may_pause
+    def add(
+        self,
+        text: str,
+        is_kept: Callable[[], bool],
+        *,
+        is_paused: Callable[[], bool] = lambda: False,
+        is_resent: bool = False,
+    ) -> None:
+        if self.excuses:
+            self._promises[text] = Promise(is_kept=is_kept, is_paused=is_paused, is_resent=is_resent)
             self.note(f"confirmed: {text}")
 
     def release(self, text: str) -> None:
         """End a promise before a request against it is sent: that may act, and get no answer."""
         self._promises.pop(text, None)
 
-    def clear(self) -> None:
-        self._promises.clear()
-        self.restore = None
+    def check(self, repair: Repair | None, excuses: Excuses, *, has_paused: bool, is_mended: bool) -> None:
+        """Assert that the node keeps every promise that no excuse covers.
 
-    def check(self, *, reports_new_loss: bool) -> None:
-        """Assert that the restored node keeps every promise.
-
-        There is one excuse: the restore has paused, because a silent partner may have confirmed alone.
+        ``repair`` has just opened its era. ``is_mended`` says that all computers have resent their work.
         """
-        restore, self.restore = self.restore, None
-        assert restore is not None
-        if restore.is_whole:
-            assert not restore.is_partner_silent, "the restore pauses nothing, although a partner was silent"
-        for text, (is_kept, may_pause) in list(self._promises.items()):
-            if may_pause and not restore.is_whole:
+        assert excuses.may_pause or not has_paused, "families are paused, although nothing was in doubt"
+        may_lose = has_paused and (excuses.may_lose or bool(repair and repair.gives_up))
+        for text, promise in list(self._promises.items()):
+            if promise.is_kept():
+                self.found += [text] if repair else []
+            elif has_paused and promise.is_paused():
                 self.release(text)
-            elif is_kept():
-                self.found.append(text)
+            elif promise.is_resent and excuses.needs_resending and not is_mended:
+                if may_lose:
+                    self.release(text)
             else:
-                assert restore.is_partner_silent, f"this was confirmed, and the restore has lost it: {text}"
-                self.note(f"lost, with a silent partner and a pause: {text}")
+                how = "although no partner was given up" if has_paused else "without a pause"
+                assert may_lose or excuses.may_go_unnoticed, f"confirmed, and lost {how}: {text}"
+                self.note(f"lost, {'with a pause' if has_paused else 'unnoticed'}: {text}")
                 self.release(text)
-        assert restore.is_whole in (None, not reports_new_loss), "the restore is wrong about the pauses"
-        self.note(f"the list of what was confirmed is checked: {len(self._promises)} found")
+                if repair:
+                    repair.has_lost = True
+        self.note(f"the list of what was confirmed is checked: {len(self._promises)} left")

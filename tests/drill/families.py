@@ -7,7 +7,7 @@ sent, and a new promise begins only with the node's answer.
 import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import cached_property, partial
 from http import HTTPStatus
@@ -27,6 +27,7 @@ from pledger.workspace.tasks.families.forms import enter, family_of, resume_for
 from pledger.workspace.tasks.families.slips import make_certificate
 from tests.drill.confirmed import Answers, watched_answers
 from tests.drill.region import PUPILS, Region
+from tests.drill.server import Server
 from tests.support.clerks import RESULTS, awards
 from tests.support.family_slips import HeldSlip, ask_node, slips_of
 from tests.support.links import OF_FAMILY, terms
@@ -144,6 +145,24 @@ class Families:
     def _try_unless_barred(self, act: Callable[[Family], None], family: Family) -> None:
         self._try(self.issue_certificate if family.is_barred else act, family)
 
+    def new_link(self) -> Shared:
+        """Return a new link of the first family."""
+        family = self.all[0]
+        self.make_link(family)
+        assert family.shared[-1].kind == "link" and family.shared[-1].must_work
+        return family.shared[-1]
+
+    def end_link_at(self, server: Server, link: Shared) -> bool:
+        """Let the first family reach a copy of the node, and end a link; return whether it reads "done"."""
+        family = self.all[0]
+        slip = family.slip
+        family.slip = replace(slip, url=server.local_url)
+        self.region.note(f"[{family.pupil}] ends a link at {server.name}")
+        try:
+            return self._withdraw(family, link)
+        finally:
+            family.slip = slip
+
     def expect_loss(self) -> None:
         for family in self.all:
             for item in family.shared:
@@ -232,7 +251,9 @@ class Families:
             self._promise_act(f"the erasure for {family.pupil}", family, act, answers)
             if answers.is_request_confirmed:
                 is_pending = partial(_is_erasure_pending, family, act)
-                self.region.confirmed.add(f"the deadline of {family.pupil}", is_pending, may_pause=True)
+                self.region.confirmed.add(
+                    f"the deadline of {family.pupil}", is_pending, is_paused=lambda: True
+                )
 
     def bar(self, family: Family) -> None:
         """The school ends the slip on a court's order, and with it the slip's links and shares."""
@@ -276,15 +297,18 @@ class Families:
     def _withdrawable(self, family: Family) -> list[Shared]:
         return [item for item in family.shared if not item.is_withdrawn and item is not self.kept_link]
 
-    def _withdraw(self, family: Family, item: Shared) -> None:
-        if self._open_slip(family):
-            with self._withdrawing(item) as answers:
-                if item.kind == "share":
-                    assert family.ask("withdraw", record=item.name)["record"]
-                else:
-                    assert family.ask("end_link", key=item.name) == {}
-            if answers.is_request_confirmed:
-                self.region.confirmed.add(f"the end of the {item}", partial(self._has_ended, family, item))
+    def _withdraw(self, family: Family, item: Shared) -> bool:
+        """Return whether the node has confirmed the withdrawal."""
+        if not self._open_slip(family):
+            return False
+        with self._withdrawing(item) as answers:
+            if item.kind == "share":
+                assert family.ask("withdraw", record=item.name)["record"]
+            else:
+                assert family.ask("end_link", key=item.name) == {}
+        if answers.is_request_confirmed:
+            self.region.confirmed.add(f"the end of the {item}", partial(self._has_ended, family, item))
+        return answers.is_request_confirmed
 
     def _open_slip(self, family: Family) -> bool:
         """Open the slip if the page asks for that, as it may after a loss; return whether it is open."""
@@ -302,7 +326,9 @@ class Families:
         family.shared.append(item)
         if item.must_work and answers.is_request_confirmed:
             self.region.confirmed.add(
-                f"the {item}", lambda: has_mark(self.visit(family, item)), may_pause=True
+                f"the {item}",
+                lambda: has_mark(self.visit(family, item)),
+                is_paused=lambda: "paused" in self.visit(family, item).get("refusal", ""),
             )
 
     def _promise_act(self, text: str, family: Family, act: bytes, answers: Answers) -> None:

@@ -16,6 +16,7 @@ from unittest.mock import patch
 import trustme
 
 from ledger.crypto import SigningKey
+from ledger.errors import MissingData
 from ledger.records.record import Record
 from node.admin.server import install
 from node.directory.stored_passphrase import store_passphrase
@@ -25,10 +26,11 @@ from pledger.protocol.procedures import fetch_kept_receipt
 from pledger.protocol.signed_request import Asker, ask_read, ask_scopes
 from pledger.protocol.submission import Submission
 from pledger.workspace.store.folder import save_settings
-from pledger.workspace.sync.resend import ask_losses, ask_slips, confirm_slips
-from tests.drill.confirmed import NOTHING_PAUSED, ConfirmedList, Restore, watched_answers
+from pledger.workspace.sync.resend import ask_slips, confirm_slips
+from tests.drill.confirmed import ConfirmedList, watched_answers
+from tests.drill.pauses import Pauses, read_plan
 from tests.drill.program import Screen, trust_authority
-from tests.drill.server import KILLED, Server
+from tests.drill.server import Server
 from tests.drill.web_server import HOST, WebServer
 from tests.support.agencies import DEADLINE_S, PASSPHRASE, Agency, _write_directory, wait_for
 from tests.support.clerks import NOTICE, RESULTS, ROSTER, Clerk, clerk_of, give_names, other_marks
@@ -45,7 +47,9 @@ RIGHTS = "--role clerk --school school-1 --title Oakfield --kinds all --since 20
 INTERVAL_S = 0.5
 """How often the nodes publish and pull, and how often the drill looks at them."""
 OPENING_S = 15
-"""How long a restored node gets to open its era, before a clerk's computer connects."""
+"""How long a repaired node gets to open its era, before a clerk's computer connects."""
+OLD_COPY = "may be an old copy"
+"""What a clerk's computer says if it knows more of the log than the node does."""
 
 
 @dataclass
@@ -85,6 +89,8 @@ class Region(ExitStack):
         """The agencies' own servers, without those that are gone for good. The district's is the first."""
         self.copies = list[Server]()
         self.gone = list[str]()
+        self.away = list[Server]()
+        """The partners that are off, and whose operators cannot be reached for days."""
         self.clerks = list[Clerk]()
         self.turned_away = list[Clerk]()
         """The applicants who never come back. Their grants wait in the registrar's outbox, and may follow."""
@@ -109,9 +115,11 @@ class Region(ExitStack):
         self.has_replicas = False
         self.has_left = False
         self.was_rolled_back = False
+        self.prefers_clones_work = False
+        self.has_read_of_old_copy = False
+        """Whether a clerk has read `OLD_COPY` since the last repair."""
         self.confirmed = ConfirmedList(self.note)
-        self._loss = b""
-        """The newest loss that the node had reported at the last check of `confirmed`."""
+        self.pauses = Pauses()
         self.numbers = count()
         self._began_s = time.monotonic()
 
@@ -127,6 +135,10 @@ class Region(ExitStack):
     def partners(self) -> list[Server]:
         """The two agencies that follow the district in the roster, unless they are gone for good."""
         return self.servers[1:3]
+
+    @property
+    def is_replicated(self) -> bool:
+        return self.has_replicas and bool(self.partners) and not self.has_left
 
     @property
     def members(self) -> list[Server]:
@@ -215,6 +227,15 @@ class Region(ExitStack):
         self.callback(copy.power_off)
         return copy
 
+    def send_away(self, partner: Server) -> None:
+        partner.systemctl("disable --now")
+        self.away.append(partner)
+
+    def bring_back(self) -> None:
+        partner = self.away.pop()
+        partner.is_enabled = True
+        partner.systemctl("start")
+
     def new_computer(self, name: str) -> Clerk:
         """Return a workspace with a new key, and with the pupils' names."""
         name = f"{name}{next(self.numbers)}"
@@ -236,7 +257,8 @@ class Region(ExitStack):
         if is_admitted:
             self.clerks.append(clerk)
             if answers.is_entry_confirmed:
-                self.confirmed.add(f"the grant of {clerk.name}", partial(self._has_rights, clerk.signer))
+                has_rights = partial(self._has_rights, clerk.signer)
+                self.confirmed.add(f"the grant of {clerk.name}", has_rights, is_resent=True)
         elif not self.has_left:
             self.turned_away.append(clerk)
         return clerk
@@ -248,6 +270,8 @@ class Region(ExitStack):
         self.note(
             re.sub(r"(?s)To record:.*  Mark: .*?\n|period  .*?\n(?=[^─0-9 ]|$)", "", done.output)
         )  # tables
+        assert not re.search("pledger (repair|node restore)", done.output), "a clerk's screen names a remedy"
+        self.has_read_of_old_copy |= OLD_COPY in done.output
         return Screen(done.output, done.exit_code)
 
     def record(self, clerk: Clerk) -> bool:
@@ -261,34 +285,39 @@ class Region(ExitStack):
         for entry in clerk.entries() if answers.is_entry_confirmed else ():
             if entry.state == "accepted" and entry.entry_id not in earlier:
                 is_kept = partial(self._has_entry, entry.entry_id, entry.records)
-                self.confirmed.add(f"the entry {entry.entry_id.hex()[:8]}", is_kept)
+                self.confirmed.add(f"the entry {entry.entry_id.hex()[:8]}", is_kept, is_resent=True)
         return screen.code == 0
 
-    def note_restore(self, screen: Screen) -> None:
-        """Remember what a restore of the district's node has printed, unless it has changed nothing."""
-        if screen.code in (0, KILLED) and self.confirmed.is_promised():
-            self.confirmed.restore = Restore(
-                is_whole=None if screen.code else NOTHING_PAUSED in screen.text,
-                is_partner_silent=not all(partner.is_running for partner in self.partners),
-            )
+    def note_repair(self, command: str, screen: Screen) -> None:
+        """Remember what a plan for the district's node has announced. A killed command may have signed it."""
+        if repair := read_plan(command, screen.text):
+            self.pauses.expect(repair)
+            self.has_read_of_old_copy = False
 
     def check_confirmed(self) -> None:
-        """After a restore, look for all that was confirmed. Call this before a clerk's computer connects.
+        """After a repair, check the pause and all that was confirmed, before a clerk's computer connects.
 
         A node that waits for further advice takes nothing from the clerks either, so the check waits with it.
         """
         end_s = time.monotonic() + OPENING_S
-        while self.confirmed.restore and self.district.is_running and time.monotonic() < end_s:
-            if self.district.status().get("is_sequencing"):
-                before = self._loss
-                self.note_newest_loss()
-                self.confirmed.check(reports_new_loss=self._loss != before)
+        while (repair := self.pauses.waiting) and self.district.is_running and time.monotonic() < end_s:
+            status = self.district.status()
+            if status.get("is_sequencing") and status["era"] == repair.era:
+                self.check_promises(is_mended=False)
+            elif status.get("cause") in (None, "restored", "forked") and status and not status["opening"]:
+                return
             else:
                 self.pause()
 
-    def note_newest_loss(self) -> None:
-        """Ask the node for its newest loss, as a clerk's computer does. Each loss pauses the families."""
-        self._loss = self.ask_as(self.clerks[0].signer, ask_losses).loss
+    def check_promises(self, *, is_mended: bool) -> None:
+        """Judge the node's new losses, and look for all that it has confirmed."""
+        if self.confirmed.excuses is None or self.has_left:
+            self.pauses.waiting = None
+            return
+        excuses = self.confirmed.excuses()
+        with self.district.files() as files:
+            repair, has_paused = self.pauses.check(files, excuses.losses)
+        self.confirmed.check(repair, excuses, has_paused=has_paused, is_mended=is_mended)
 
     def ask_as(self, signer: SigningKey, request: Callable[[Asker], Procedure[Any]]) -> Any:
         """Send a signed request to the district's node. No workspace is opened, so nothing is sent again."""
@@ -300,7 +329,7 @@ class Region(ExitStack):
         return False
 
     def _has_entry(self, entry_id: bytes, records: Sequence[Record]) -> bool:
-        with suppress(ProblemAnswer), HttpClient(self.district.local_url) as client:
+        with suppress(ProblemAnswer, MissingData), HttpClient(self.district.local_url) as client:
             _, lacks_records = client.run(fetch_kept_receipt(entry_id))
             signer = self.clerks[0].signer
             read = (self.ask_as(signer, partial(ask_read, record.hash)) for record in records)

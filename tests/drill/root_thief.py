@@ -65,9 +65,7 @@ def open_era(region: Region) -> None:
     partner = region.servers[1]
     here = f"--url {hideout.web.url} --dir {hideout.directory} --root-key {hideout.root_key}"
     source = f"--from {partner.web.url} --ledger {region.world.ledger_id.hex()}"
-    restore = (
-        f"pledger node restore {here} {source} --listen {HOST}:{hideout.port} --new-keys --ignore-other-copy"
-    )
+    restore = f"pledger repair {here} {source} --listen {HOST}:{hideout.port} --new-keys --ignore-other-copy"
     assert hideout.type(restore).code == 0
     hideout.configure(publish_interval_s=INTERVAL_S, pull_interval_s=INTERVAL_S)
     hideout.systemctl("start")

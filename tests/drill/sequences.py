@@ -9,20 +9,25 @@ from pathlib import Path
 from random import Random
 
 from tests.drill.accidents import Drill
+from tests.drill.clones import WAYS
+from tests.drill.confirmed import Excuses
 from tests.drill.damage import HARMS, PAGED_TABLES, STATES
 from tests.drill.destruction import CIRCUMSTANCES
 from tests.drill.families import Families
 from tests.drill.oracle import check_end
+from tests.drill.pauses import Repair
 from tests.drill.region import Region
 from tests.support.home_folder import empty_backup_folder
 
 WORK = ("marks", "new_clerk", "backup", "reboot")
 RESTORES = ("dead_disk", "lost_databases", "lost_databases_and_boot", "backup_cut_short", "lost_server")
+OF_TWO_PARTNERS = ("partners_restart", "late_partner")
+"""The disk dies, and both partners have a part in the accident."""
+SNAPSHOTS = ("snapshot_put_back", "snapshot_put_back_and_boot", "early_snapshot_put_back")
+CLONES = ("two_copies", "decision_at_clone")
 SIGNINGS = (
-    "snapshot_put_back",
-    "snapshot_put_back_and_boot",
-    "early_snapshot_put_back",
-    "two_copies",
+    *SNAPSHOTS,
+    *CLONES,
     "stolen_folder",
     "new_address",
     "address_in_settings",
@@ -45,6 +50,7 @@ DAMAGE = (*HEALING, *LASTING)
 ACCIDENTS = (
     *DAMAGE,
     *RESTORES,
+    *OF_TWO_PARTNERS,
     *SIGNINGS,
     *ROOT_THEFTS,
     *KILLS,
@@ -55,6 +61,7 @@ ACCIDENTS = (
     "restore_beside",
     "database_goes_back",
     "killed_in_decision",
+    "new_keys",
 )
 """The accidents of which two or three are drawn. A server with partners is also `destroyed`."""
 HARMLESS = (
@@ -69,18 +76,30 @@ HARMLESS = (
     "new_address",
     "address_in_settings",
     "all_addresses",
+    "new_keys",
 )
 """The accidents in which the district loses nothing, so that they must pause nothing."""
-ON_POSTGRES = {*HARMLESS, *LASTING, "database_goes_back", "dead_disk", "backup_cut_short", "lost_server"} - {
-    "restore_beside",
-    "malformed_page",
-}
+ON_POSTGRES = {
+    *HARMLESS,
+    *LASTING,
+    *OF_TWO_PARTNERS,
+    "database_goes_back",
+    "dead_disk",
+    "backup_cut_short",
+    "lost_server",
+} - {"restore_beside", "malformed_page"}
 """The other accidents copy, delete or change the databases as files in the folder."""
-FROM_REPLICA = (*LASTING, "lost_server")
+FROM_REPLICA = (*LASTING, "lost_server", "partners_restart")
 """The accidents after which a replica has to bring back everything."""
-KEEP_CONFIRMED = {*HARMLESS, *RESTORES, "destroyed"} - {*HEALING, *OF_PARTNERS}
-"""The accidents that must lose nothing that was confirmed. Any other one begins a new list."""
-LONG_REMEDIES = (*RESTORES, *LASTING, *ROOT_THEFTS, "stolen_folder")
+KEEP_CONFIRMED = {*HARMLESS, *RESTORES, *OF_TWO_PARTNERS, *SNAPSHOTS, *CLONES, "destroyed"} - {
+    *HEALING,
+    *OF_PARTNERS,
+}
+"""The accidents after which the partners have all that was confirmed, so that even a pause excuses no loss."""
+NEED_RESENDING = {*CLONES, *HEALING, *ROOT_THEFTS, "stolen_folder", "database_goes_back"}
+"""The accidents after which the log may have entries whose content only the staff's computers have."""
+WITH_FAMILIES = ("families", "killed_in_decision", "destroyed", "decision_at_clone", *OF_TWO_PARTNERS)
+LONG_REMEDIES = (*RESTORES, *OF_TWO_PARTNERS, *LASTING, *ROOT_THEFTS, "stolen_folder")
 GUARD_OPERATIONS = 2
 """The rollback guard is renamed, and then its folder is synced."""
 RESTORE_OPERATIONS = 50
@@ -108,7 +127,7 @@ def draw_sequence(seed: int) -> str:
         else:
             needs_partner = {"lost_server", *DAMAGE} if agencies == 2 else {"damaged_copy_hash"}
             takes_last_copy = accident in OF_PARTNERS and needs_partner & set(accidents)
-            if set(accidents) & set(ROOT_THEFTS) or takes_last_copy:
+            if set(accidents) & {*ROOT_THEFTS, "late_partner"} or takes_last_copy:
                 steps.append("remedy")
             elif accidents:
                 steps += random.choice([[], [f"remedy:{random.randint(1, 2)}"], ["remedy"]])
@@ -136,6 +155,10 @@ def _with_destruction(agencies: int, steps: Sequence[str], random: Random) -> li
 def _arguments(accident: str, random: Random) -> list[str | int]:
     if accident == "killed_in_decision":
         return [random.randrange(GUARD_OPERATIONS)]
+    if accident == "late_partner":
+        return [random.randrange(1000)]
+    if accident == "decision_at_clone":
+        return [random.choice(WAYS)]
     if accident == "malformed_page":
         return [random.choice(PAGED_TABLES), random.choice(STATES)]
     if accident in DAMAGE:
@@ -174,11 +197,15 @@ def _possible(agencies: int, before: Sequence[str], *, has_replicas: bool) -> li
     if agencies == 1 or set(before) & set(OF_PARTNERS):  # the rest must stay enough for a vote
         impossible.update(OF_PARTNERS)
     if "agency_leaves" in before:
-        impossible.update(("stolen_folder", "lost_laptop", "new_address"))  # these write into the log
+        impossible.update(("stolen_folder", "lost_laptop", "new_address", "new_keys"))  # these write entries
         impossible.update(("damaged_hash", "damaged_copy_hash", "damaged_own_record"))  # and these may
     is_alone = agencies - before.count("partner_vanishes") == 1
     if is_alone or "agency_leaves" in before or not has_replicas:
         impossible.add("lost_server")
+    if is_alone or "agency_leaves" in before:  # the clone would not record
+        impossible.add("decision_at_clone")
+    if agencies < 3 or set(before) & set(OF_PARTNERS) or not has_replicas:
+        impossible.update(OF_TWO_PARTNERS)
     impossible.update(
         ("damaged_leaf", "damaged_copy", "damaged_copy_hash") if is_alone else ["damaged_only_leaf"]
     )
@@ -187,12 +214,15 @@ def _possible(agencies: int, before: Sequence[str], *, has_replicas: bool) -> li
     if set(before) & {*ROOT_THEFTS, "agency_leaves", "partner_vanishes"}:
         impossible.update(ROOT_THEFTS)
     if agencies == 1 and set(before) & set(ROOT_THEFTS):  # only the lost folder would have the vote
-        impossible.update((*RESTORES, *LASTING, *(name for name in SIGNINGS if "snapshot" in name)))
+        impossible.update((*RESTORES, *LASTING, *SNAPSHOTS))
     possible = [accident for accident in ACCIDENTS if accident not in impossible]
     possible += 5 * ["database_goes_back"]  # it stands for two databases in two stores
     possible += 4 * possible.count("lost_server") * ["lost_server"]  # the only accident that needs a replica
     possible += 2 * [accident for accident in possible if accident in DAMAGE]  # each has four forms
-    if before and before[-1] in (*RESTORES, *LASTING, *SIGNINGS, *ROOT_THEFTS):
+    possible += 5 * [name for name in possible if name in (*OF_TWO_PARTNERS, "decision_at_clone", "new_keys")]
+    if "new_keys" in before:
+        possible += 15 * [name for name in possible if name in SNAPSHOTS]
+    if before and before[-1] in (*RESTORES, *OF_TWO_PARTNERS, *LASTING, *SIGNINGS, *ROOT_THEFTS):
         possible += 4 * ["killed_command"] + 2 * ["killed_node"]
     elif before and before[-1] not in KILLS:
         possible += 2 * ["killed_command"]
@@ -210,7 +240,9 @@ class Outcome:
     kills: int
     unnoticed: set[str]
     found: Sequence[str]
-    """What had been confirmed, and was found after a restore."""
+    """What had been confirmed, and was found after a repair."""
+    repairs: Sequence[Repair]
+    """The repairs that have opened an era."""
 
 
 def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
@@ -223,9 +255,9 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
     ):
         has_tls = "expired_certificate" in steps
         families = Families(region)
-        has_families = any(step.startswith(("families", "killed_in_decision", "destroyed")) for step in steps)
+        has_families = any(step.startswith(WITH_FAMILIES) for step in steps)
         drill = Drill(region, families)
-        region.confirmed.is_promised = partial(_is_promised, drill)
+        region.confirmed.excuses = partial(_excuses, drill)
         region.found(
             int(agencies),
             has_tls=has_tls,
@@ -250,23 +282,35 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
         kills=region.district.kills,
         unnoticed=drill.visitors.unnoticed,
         found=region.confirmed.found,
+        repairs=region.pauses.opened,
     )
 
 
-def _is_promised(drill: Drill) -> bool:
+def _excuses(drill: Drill) -> Excuses:
     region = drill.region
-    has_partners = region.has_replicas and bool(region.partners) and not region.has_left
-    return has_partners and set(drill.unmended) <= KEEP_CONFIRMED
+    unmended = set(drill.unmended)
+    is_held = region.is_replicated and not unmended & set(OF_PARTNERS)
+    losses = set[str]()
+    if "database_goes_back" in unmended:
+        losses |= {"rollback", "keys"}
+    if unmended & {*CLONES, "late_partner"}:  # another copy has written, and the plan may not have heard it
+        losses |= {"late branch", "late partner"}
+    return Excuses(
+        may_pause=unmended - set(KILLS) != {"partners_restart"},
+        may_lose=not (is_held and unmended <= KEEP_CONFIRMED),
+        may_go_unnoticed=not is_held and bool(unmended & set(SNAPSHOTS)),
+        needs_resending=bool(unmended & NEED_RESENDING),
+        losses=frozenset(losses),
+    )
 
 
 def _take_step(drill: Drill, step: str) -> None:
     name, *arguments = step.split(":")
+    drill.region.check_confirmed()
     drill.region.note(f"== {step}")
     getattr(drill, name)(*(int(word) if word.isdigit() else word for word in arguments))
     if name in (*ACCIDENTS, "destroyed", "lost_server_and_replicas"):
         drill.unmended.append(name)
-        if name not in KEEP_CONFIRMED:
-            drill.region.confirmed.clear()
     if name in ACCIDENTS and name not in HARMLESS:
         drill.healing = None
         if name not in FROM_REPLICA:
