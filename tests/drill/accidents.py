@@ -28,7 +28,7 @@ from tests.support.going_back import DatabaseCopy
 from tests.support.postgres_server import PostgresServer, find_programs
 
 BETWEEN_RESTARTS_S = 2
-"""A partner's break reaches the repair as an age, so two breaks must lie further apart than an answer takes."""
+"""A repair learns a break as an age, so two breaks must lie further apart than an answer takes."""
 
 
 class Drill:

@@ -1,7 +1,7 @@
-"""Lets a family end a link at a clone of the district's server."""
+"""Lets a family end a link at a clone, which has the district's address for a while."""
 
 from tests.drill.families import Families
-from tests.drill.region import Region, send_to
+from tests.drill.region import Region
 from tests.drill.server import Server
 from tests.support.agencies import wait_for
 
@@ -34,13 +34,13 @@ def decide_at_clone(region: Region, families: Families, way: str) -> None:
     region.copies.append(clone)
     region.prefers_clones_work = way == "both_for_clone"
 
+    district.web.lead_to(clone.port)
     clone.systemctl("start")
     wait_for(lambda: clone.status().get("is_sequencing"), "the clone to record")
-    send_to(region.clerks[1], clone.local_url)
     assert region.record(region.clerks[1])
-    send_to(region.clerks[1], district.web.url)
     families.end_link_at(clone, at_clone)
     wait_for(lambda: all(_has_log_of(server, clone) for server in others), "the clone's entry to spread")
+    district.web.lead_to(district.port)
     district.systemctl("start")
 
 

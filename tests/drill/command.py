@@ -63,7 +63,8 @@ def _summary(outcomes: Sequence[Outcome]) -> Iterator[str]:
     repairs = [repair for outcome in outcomes for repair in outcome.repairs]
     paused = [repair for repair in repairs if repair.is_paused]
     needless = sum(not repair.has_lost for repair in paused)
-    yield f"{len(repairs)} repairs opened an era; {len(paused)} paused, and {needless} of these had lost nothing"
+    yield f"Repairs that opened an era: {len(repairs)}"
+    yield f"Repairs that paused: {len(paused)}; of these, without a loss: {needless}"
     failed = sum(bool(outcome.failure) for outcome in outcomes)
     kills = sum(outcome.kills for outcome in outcomes)
     yield f"{failed} of {len(outcomes)} sequences fail; {kills} processes were killed in a remedy"

@@ -95,7 +95,7 @@ KEEP_CONFIRMED = {*HARMLESS, *RESTORES, *OF_TWO_PARTNERS, *SNAPSHOTS, *CLONES, "
     *HEALING,
     *OF_PARTNERS,
 }
-"""The accidents after which the partners have all that was confirmed, so that even a pause excuses no loss."""
+"""The accidents after which the partners have all that was confirmed, so that no pause excuses a loss."""
 NEED_RESENDING = {*CLONES, *HEALING, *ROOT_THEFTS, "stolen_folder", "database_goes_back"}
 """The accidents after which the log may have entries whose content only the staff's computers have."""
 WITH_FAMILIES = ("families", "killed_in_decision", "destroyed", "decision_at_clone", *OF_TWO_PARTNERS)

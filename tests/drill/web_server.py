@@ -47,6 +47,11 @@ class WebServer:
         self.has_moved = True
         self._listen()
 
+    def lead_to(self, node_port: int) -> None:
+        """Pass all requests on to another machine, also those of clients that are connected."""
+        self.node_port = node_port
+        _hang_up(*self._clients)
+
     def close(self) -> None:
         _hang_up(self._listening)
         self._accepting.join()
