@@ -66,6 +66,8 @@ class Pauses:
         self.waiting = repair
         if repair.is_paused:
             self._paused_eras.add(repair.era)
+        else:
+            self._paused_eras.discard(repair.era)
 
     def check(self, files: AgencyFiles, possible: Set[str]) -> tuple[Repair | None, bool]:
         """Return the repair whose era has opened since the last check, and whether there is a new loss.
@@ -81,6 +83,8 @@ class Pauses:
             has_paused = any((loss.cause, loss.era) == ("opening", repair.era) for loss in new)
             assert has_paused or not repair.is_paused, "the plan has announced a pause, and none has come"
             assert repair.is_paused or not has_paused, "the node has paused, and the plan had denied that"
+        checked = {1, *(opened.era for opened in self.opened)}
+        assert files.origin.era in checked, "the node writes in an era for which no plan was shown"
         for loss in new:
             is_announced = loss.cause in ("opening", "keys") and loss.era in self._paused_eras
             assert is_announced or loss.cause in possible, f"no plan has announced a pause for: {loss.cause}"
