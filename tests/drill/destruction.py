@@ -21,12 +21,14 @@ ANY_MOMENT_S = 3.0
 def kill_at_work(region: Region, families: Families, circumstance: str, random: Random) -> None:
     """Return when the district's node is dead."""
     assert circumstance in CIRCUMSTANCES
+    families.is_cut_off = circumstance == "partner_hangs" and len(region.partners) == 1
     with _under(region, circumstance, random):
         for act in _draw_acts(region, families, random):
             act()
             if not region.district.is_running:
                 break
         region.district.power_off()
+    families.is_cut_off = False
 
 
 def _draw_acts(region: Region, families: Families, random: Random) -> list[Callable[[], object]]:

@@ -92,6 +92,10 @@ class Families:
         self.all = list[Family]()
         self.undone = set[Family | Shared]()
         """The barred families and the withdrawn items that a snapshot of the machine has brought back."""
+        self.is_cut_off = False
+        """Whether the node's only partner runs, and hears nothing. No repair can know of that time."""
+        self.unsaved = set[Family | Shared]()
+        """The bans and withdrawals of such a time, which have read "not saved safely yet"."""
         self._random = Random(0)
 
     @property
@@ -265,6 +269,7 @@ class Families:
             family.may_be_barred = True
             enter(session, session.known_pupil(family.pupil), "end_slip", slip=slip, reason="court")
         family.is_barred = True
+        self._note_if_unsaved(family, answers)
         if answers.is_request_confirmed:
             self.region.confirmed.add(f"the ban of {family.pupil}", partial(_has_state, family, "ended"))
 
@@ -349,6 +354,12 @@ class Families:
         is_offered = item.name in in_force or item in family.listed_in(page.get("paused", {}))
         return not is_offered and not has_mark(self.visit(family, item))
 
+    def _note_if_unsaved(self, ended: Family | Shared, answers: Answers) -> None:
+        if self.is_cut_off and not answers.is_request_confirmed:
+            self.unsaved.add(ended)
+        else:
+            self.unsaved.discard(ended)
+
     @contextmanager
     def _withdrawing(self, *items: Shared) -> Iterator[Answers]:
         for item in items:
@@ -357,6 +368,8 @@ class Families:
         with watched_answers() as answers:
             yield answers
         for item in items:
+            if answers.is_request_confirmed or not item.is_withdrawn:
+                self._note_if_unsaved(item, answers)
             item.is_withdrawn = True
             self.undone.discard(item)
             self.region.note(f"withdrawn: {item}")

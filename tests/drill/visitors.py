@@ -10,7 +10,9 @@ from tests.drill.families import Families, Family, Shared, answer_to, has_mark
 from tests.support.agencies import DEADLINE_S
 
 UNNOTICEABLE = "a snapshot of the whole machine was put back, and nothing has shown the node a longer log"
-"""The only accident that may undo a withdrawal: the rollback guard goes back together with the databases."""
+"""The rollback guard goes back together with the databases, so this may undo a withdrawal."""
+CUT_OFF = 'the server died while its only partner hung, and the withdrawal had read "not saved safely yet"'
+"""The partner has run without a break, so the plan has no doubt."""
 
 
 class Visitors:
@@ -27,8 +29,11 @@ class Visitors:
         if not self._region.district.is_running:
             return
         for culprit, fault in self._leaks():
-            assert culprit in self._families.undone and not self._may_know_of_loss(), fault
-            self.unnoticed.add(UNNOTICEABLE)
+            if culprit in self._families.unsaved:
+                self.unnoticed.add(CUT_OFF)
+            else:
+                assert culprit in self._families.undone and not self._may_know_of_loss(), fault
+                self.unnoticed.add(UNNOTICEABLE)
 
     def check_wanted_work(self) -> None:
         """All that was made or confirmed since the last loss shows its mark. So a kill pauses nothing."""
