@@ -63,9 +63,9 @@ class Advice:
     problem: str = ""
 
     @property
-    def gist(self) -> tuple[str, str]:
-        """What makes two pieces of advice the same: everything but the problem's details."""
-        return self.problem.partition(":")[0], self.text
+    def gist(self) -> tuple[str, ...]:
+        """What makes two pieces of advice the same: of the problem's details, only the keys count."""
+        return self.problem.partition(":")[0], *re.findall(r"\b[0-9a-f]{64}\b", self.problem), self.text
 
     def instructions(self) -> Iterator[Instruction]:
         for sentence in re.split(r"\. (?=[A-Z])", self.text):
