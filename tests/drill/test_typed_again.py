@@ -123,7 +123,9 @@ CASES = {
     **each_of("new era", ERA, (START,), WORKS),
     "repair": Case(before=(START,), command="pledger repair --reason key_stolen", after=WORKS),
     "repair, lost databases": Case(
-        before=("rm -r {folder}/data",), command="pledger repair --root-key district.key", after=WORKS
+        before=("rm -r {folder}/data",),
+        command="pledger repair --backup {newest_backup} --keys {keys} --root-key district.key",
+        after=WORKS,
     ),
     "new address": Case(
         before=(START,), command="pledger agency card --url {local_url} --root-key district.key", after=WORKS
