@@ -36,13 +36,18 @@ TALLY = {
     "agencies dropped": "left",
     "old key databases": "old keys",
     "destroyed servers": "destroyed",
-    "of them in a snapshot": "destroyed in a snapshot",
-    "whole restores": "restored whole",
-    "restores that paused": "restored paused",
+    "of them while sending a snapshot": "destroyed in a snapshot",
+    "snapshots put back": "snapshot put back",
+    "clones at a school": "cloned",
+    "decisions at both copies": "both copies decided",
+    "partners restarted in turn": "partners restarted",
+    "lost decisions of a late partner": "lost decisions settled",
     "excused losses": "excused",
     "replicas compared": "replica compared",
 }
 """The words of the last line, each with the event that it counts."""
+_SUMMED = ("moved", "repaired", "repair paused", "restored whole", "restored paused", "paused without a loss")
+"""The events that the last line adds up over all seeds."""
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -72,13 +77,17 @@ def tally(outcomes: Iterable[RunOutcome]) -> str:
         counts["seeds"] += 1
         counts["failed"] += outcome.failure is not None
         counts["entries"] += outcome.entries
-        counts["moved"] += outcome.counts.get("moved", 0)
+        counts.update({event: outcome.counts.get(event, 0) for event in _SUMMED})
         for words, event in TALLY.items():
             counts[words] += outcome.counts.get(event, 0) > 0
     had = ", ".join(f"{counts[words]} {words}" for words in TALLY)
     return (
         f"{counts['seeds']} seeds, {counts['failed']} failed, {counts['entries']} entries, "
-        f"{counts['moved']} of them moved to a new era; seeds with: {had}"
+        f"{counts['moved']} of them moved to a new era; "
+        f"{counts['repaired']} repairs, {counts['repair paused']} paused; "
+        f"{counts['restored whole'] + counts['restored paused']} of them with families, "
+        f"{counts['restored paused']} paused, {counts['paused without a loss']} of these without a loss; "
+        f"seeds with: {had}"
     )
 
 

@@ -93,6 +93,8 @@ class Promise:
     """Something that a person has read "done" about."""
 
     is_kept: Callable[[], Awaitable[bool]]
+    is_entry: bool = False
+    """Whether staff can send this again."""
     may_pause: bool = False
     """Whether this stops working after a restore that says that it pauses."""
     keeps_secret: bool = False
@@ -122,11 +124,15 @@ class ConfirmedList:
 
     def add_entry(self, submission: Submission) -> None:
         subject = submission.entry.header.entry_id.hex()[:8]
-        self.add("entry", subject, Promise(is_kept=partial(self._has_entry, submission)))
+        self.add("entry", subject, Promise(is_kept=partial(self._has_entry, submission), is_entry=True))
 
-    async def broken(self, *, is_paused: bool) -> dict[str, Promise]:
+    async def broken(self, *, is_paused: bool, with_entries: bool = True) -> dict[str, Promise]:
         """Return the promises that the node does not keep."""
-        due = [item for item in self.promises.items() if not (is_paused and item[1].may_pause)]
+        due = [
+            (text, promise)
+            for text, promise in self.promises.items()
+            if not (is_paused and promise.may_pause) and (with_entries or not promise.is_entry)
+        ]
         return {text: promise for text, promise in due if not await promise.is_kept()}
 
     async def _has_entry(self, submission: Submission) -> bool:

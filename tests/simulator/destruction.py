@@ -1,32 +1,26 @@
-"""Destroys an agency's server, restores it with ``pledger node restore``, and finds all that it confirmed.
+"""Strikes a school's server with an accident, lets the operator repair it, and finds all that it confirmed.
 
-The check comes before staff send anything again. There is one excuse for a loss: the restore has paused, and
-a partner that may have confirmed alone was not heard, lies, or has lost data itself.
+The folder is lost, a snapshot of it is put back, or a clone forks the log (`clones`). The check comes before
+staff send anything again, except for the contents of a fork's entries. A loss is excused only if the plan has
+announced a pause. Without a fork, a partner that may have confirmed alone must also be unheard, lie, or have
+lost data itself.
 """
 
 import asyncio
-import json
 import shutil
-from collections.abc import AsyncIterator, Iterator
-from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager, suppress
+from pathlib import Path
 from unittest.mock import patch
 
-from cli.terminal import output
-from ledger.origin import Origin, parse_origin
-from node.directory.config import load_config
 from node.partners import change_log, sender
-from node.partners.messages import FETCH_PATH, LIST_PATH
-from pledger.protocol.invitation import Invitation
-from pledger.protocol.messages import Request, Response, Unreachable
-from tests.simulator.confirmed import OFFICE, ConfirmedList, Inspector
+from tests.simulator.clones import CloneFork, take_snapshot
+from tests.simulator.confirmed import OFFICE, ConfirmedList, Inspector, Promise
 from tests.simulator.invariants import Watch
 from tests.simulator.ledger import Broken, Participants
-from tests.simulator.network import SCHEME
 from tests.simulator.operators import AgencyOperator
+from tests.simulator.recovery import RETRY_S, Recovery, Repaired
 from tests.simulator.school_life import SchoolLife
-from tests.simulator.terminal import Screen, Terminal
-from tests.support.agencies import PASSPHRASE
-from tests.support.operator_commands import write_secret
 from tests.support.partner_copies import newest_head, partners_in_circle
 
 CIRCUMSTANCES = ("as usual", "in a snapshot", "partner cut off", "partner away", "holder unheard", "isolated")
@@ -38,13 +32,14 @@ PATIENCE_S = 8.0
 """Virtual seconds after which it dies without them."""
 STEPS_MAX = 60
 SNAPSHOT_PAUSE_S = 0.1
-RETRY_S = 4.0
-REFUSALS_MAX = 3
-"""How often the operator tries for the end of a replica, which a liar may show and never give."""
+LATE_S = 100.0
+"""The most virtual seconds for which a late partner stays away. The operator gives it up before."""
+FINDING_S = 150.0
+"""Virtual seconds within which a node must hear what a returned partner holds: two of its tries."""
 
 
 class DestructionStory:
-    """The losses of one agency's server."""
+    """The accidents of one agency's server."""
 
     name = "destruction"
 
@@ -58,6 +53,7 @@ class DestructionStory:
         self._operator = operator
         self._sound = sound
         self._host = host = operator.host
+        self._cut = host.network.cut_off
         self._staff = operator.staff
         self._trace = operator.trace
         self._chance = host.options.chance("destruction")
@@ -65,11 +61,7 @@ class DestructionStory:
         self._confirmed = ConfirmedList(self._inspector, self._trace)
         self._staff.on_confirmed = self._confirmed.add_entry
         self._school = SchoolLife(self._staff, self._inspector, self._confirmed)
-        self._terminal = Terminal(host, self._carry)
-        self._heard = set[str]()
-        """The agencies whose list has reached the last restore."""
-        self._failed = set[str]()
-        """The agencies at which one of its requests for the replica has failed."""
+        self._recovery = Recovery(ledger, watch, operator)
 
     @property
     def machines(self) -> list[str]:
@@ -84,19 +76,67 @@ class DestructionStory:
             await self._staff.place(grant)  # until it is confirmed, so that somebody can read afterwards
             await asyncio.sleep(1)
         for _ in range(self._chance.randint(1, LOSSES_MAX)):
-            if await self._lose_and_restore(self._chance.choice(CIRCUMSTANCES)):
+            if await self._strike_and_repair():
                 break  # the families of a paused school decide nothing
         self.is_done = True
 
     def check(self) -> None:
         """Do nothing: the list was checked after each restore."""
 
-    async def _lose_and_restore(self, circumstance: str) -> bool:
-        """Return whether the restore has paused."""
-        host, staff = self._host, self._staff
+    async def _strike_and_repair(self) -> bool:
+        """Return whether the repair has paused."""
+        host, staff, options = self._host, self._staff, self._host.options
+        circumstance = self._chance.choice(CIRCUMSTANCES)
+        accidents = ["lost folder"]
+        accidents += ["snapshot"] * options.has("snapshots")
+        accidents += ["clone"] * 2 * (options.has("clones") and not options.has("skew"))
+        accident = options.chance("accident", host.births).choice(accidents)
         while not (holders := self._sound_holders()):
             await asyncio.sleep(0.5)
         spared = self._chance.choice(holders)
+        is_late = options.has("late") and accident != "clone"
+        snapshot = await self._take_snapshot(spared) if accident == "snapshot" else None
+        if options.has("cards"):
+            await self._operator.issue_card(("node",))
+        if accident == "clone":
+            await self._school.make_links(2)
+            await CloneFork(self._ledger, self._operator, self._school).play()
+        else:
+            await self._lose("holder unheard" if is_late else circumstance, spared, snapshot)
+        with self._cut(f"staff of {host.name}", [host.name]):
+            await asyncio.sleep(self._chance.uniform(0, 3))
+            if options.has("turns"):
+                await self._restart_partners()
+            away_s = LATE_S if is_late else RETRY_S * (circumstance == "holder unheard")
+            repaired = await self._repair(spared, away_s)
+            broken = await self._check_list(repaired, is_fork=accident == "clone")
+            has_lost = not all(promise.is_entry for promise in broken.values())
+            if is_late and has_lost and all(map(self._is_sound, self._partners())):
+                await self._await_finding(spared)
+        await staff.post_lost(await self._operator.up())
+        if accident == "clone":
+            await self._check_entries()
+        if self._recovery.has_lost_decisions:
+            await self._recovery.settle_lost_decisions()
+        self._trace.note("restored paused" if repaired.is_paused else "restored whole", host.name)
+        if repaired.is_paused and not broken:
+            self._trace.note("paused without a loss", host.name)
+        staff.is_trusting = True
+        await staff.go_on(host.births)
+        return repaired.is_paused
+
+    async def _take_snapshot(self, holder: str) -> Path:
+        """Copy the folder, and wait until a partner holds an entry that the copy lacks."""
+        await self._school.make_links(2)
+        size = (await self._operator.up()).own.sequencer.state.size
+        snapshot = take_snapshot(self._host)
+        await self._school.enrol_pupil()
+        data = self._ledger.hosts[holder].config.data
+        while not (head := newest_head(data, self._host.name)) or head.entries <= size:
+            await asyncio.sleep(0.5)
+        return snapshot
+
+    async def _lose(self, circumstance: str, spared: str, snapshot: Path | None) -> None:
         families = asyncio.create_task(self._school.go_on())
         try:
             await asyncio.sleep(self._chance.uniform(0, 4))
@@ -106,15 +146,19 @@ class DestructionStory:
         finally:
             if not families.cancel():
                 families.result()
-        with self._cut(f"staff of {host.name}", [host.name]):
-            await asyncio.sleep(self._chance.uniform(0, 3))
-            origin, is_paused = await self._restore([spared] if circumstance == "holder unheard" else [])
-            await self._start(origin)
-            await self._check_list(is_paused=is_paused)
-        await staff.post_lost(await self._operator.up())
-        staff.is_trusting = True
-        await staff.go_on(host.births)
-        return is_paused
+        if snapshot:
+            await self._put_back(snapshot)
+
+    async def _put_back(self, snapshot: Path) -> None:
+        """Put a snapshot in the folder's place. A node that starts from it may sign a second history."""
+        host = self._host
+        self._trace.note("snapshot put back", host.name)
+        snapshot.rename(host.config.directory)
+        host.disk.is_lost = False
+        self._ledger.spoiled.add(str(self._ledger.eras.get(host.name, self._staff.agency.origin)))
+        await host.attend()
+        if self._chance.random() < 0.5:
+            host.release()
 
     def _partners(self) -> set[str]:
         """Return all who have been the agency's partners."""
@@ -158,15 +202,6 @@ class DestructionStory:
                 stack.enter_context(self._cut(name, others))
             yield
 
-    @contextmanager
-    def _cut(self, name: str, others: list[str]) -> Iterator[None]:
-        pairs = {pair for other in others for pair in ((name, other), (other, name))}
-        self._host.network.cut |= pairs
-        try:
-            yield
-        finally:
-            self._host.network.cut -= pairs
-
     async def _kill(self) -> None:
         """Stop the machine in the moment of a confirmation, or some steps after one."""
         host = self._host
@@ -202,86 +237,58 @@ class DestructionStory:
         host.disk.lose()
         shutil.rmtree(host.config.directory)
 
-    # The restore
+    # The repair
 
-    async def _restore(self, unheard: list[str]) -> tuple[Origin, bool]:
-        """Type the command until it succeeds; return the new era, and whether it has paused."""
-        with self._cut(self._host.name, unheard):
-            screen = await self._type_restore(unheard)
-        refusals = 0
-        while screen.code:
-            if screen.code == output.UNFORESEEN:
-                raise Broken(f"the restore of {self._host.name} has met an internal error: {screen.remarks}")
-            await asyncio.sleep(RETRY_S)
-            refusals += "add --replica 1" in screen.remarks
-            screen = await self._type_restore([], *(["--replica", "1"] if refusals > REFUSALS_MAX else []))
-        answer = json.loads(screen.answer)
-        return parse_origin(answer["origin"]), answer["is_paused"]
+    async def _restart_partners(self) -> None:
+        """Restart the sound partners in turn, so that one of them always runs."""
+        for name in sorted(filter(self._is_sound, self._partners() & self._ledger.hosts.keys())):
+            partner = self._ledger.hosts[name]
+            await partner.stop()
+            await asyncio.sleep(1)
+            if not partner.is_up:
+                partner.start()
+            await partner.until_ready()
+            await asyncio.sleep(1)
+        self._trace.note("partners restarted", self._host.name)
 
-    async def _type_restore(self, unheard: list[str], *options: str) -> Screen:
-        host = self._host
-        directory = host.config.directory
-        root_key = directory.with_suffix(".key")
-        if not root_key.exists():
-            write_secret(root_key, f"{host.name} root", "root")
-        others = (name for name in self._ledger.world.roster.agencies if name not in (host.name, *unheard))
-        ledger_id = self._ledger.world.ledger_id
-        inviter = self._chance.choice(list(others))
-        new_addresses = {machine: address for address, machine in host.network.moved.items()}
-        url = f"{SCHEME}{new_addresses.get(inviter, inviter)}"
-        invitation = Invitation(url=url, ledger_id=ledger_id, roster_hash=ledger_id)
-        self._heard.clear()
-        self._failed.clear()
-        words = ("--dir", directory, "--root-key", root_key, "--from", invitation, "--listen", "127.0.0.1:0")
-        screen = await self._terminal.type("node", "restore", *words, *options, "--yes", "--json")
-        for line in screen.remarks.replace(str(directory.parent), "").splitlines():
-            self._trace.note("screen", host.name, line)
-        return screen
+    async def _repair(self, partner: str, away_s: float) -> Repaired:
+        """Let the operator repair the node. The partner returns afterwards, or after ``away_s``."""
+        repair = asyncio.create_task(self._recovery.repair())
+        with self._cut(self._host.name, [partner] if away_s else []):
+            await asyncio.wait([repair], timeout=away_s)
+        return await repair
 
-    async def _carry(self, url: str, request: Request) -> Response:
-        """Carry a request of the restore, and note which agencies it has heard."""
-        network = self._host.network
-        address = url.removeprefix(SCHEME)
-        agency = network.moved.get(address, address)
-        is_about_replica = request.path in (LIST_PATH, FETCH_PATH)
-        try:
-            response = await network.carry(self._host.name, url, request)
-        except Unreachable:
-            if request.path == FETCH_PATH:
-                self._failed.add(agency)
-            raise
-        if is_about_replica:
-            (self._heard if response.is_success else self._failed).add(agency)
-        return response
-
-    async def _start(self, origin: Origin) -> None:
-        """Start the restored node, and wait until it has opened its era."""
-        host = self._host
-        host.config = load_config(host.config.directory)
-        host.unlock(PASSPHRASE)
-        self._staff.know_card(origin, host.config.directory)
-        host.disk.is_lost = False
-        host.start()
-        while (await self._operator.up()).own.origin != origin:
-            await asyncio.sleep(0.5)
-        self._ledger.mended(origin)
-
-    async def _check_list(self, *, is_paused: bool) -> None:
-        name = self._host.name
-        broken = await self._confirmed.broken(is_paused=is_paused)
+    async def _check_list(self, repaired: Repaired, *, is_fork: bool) -> dict[str, Promise]:
+        """Return the promises that are broken with an excuse, and take them off the list."""
+        name, is_paused = self._host.name, repaired.is_paused
+        broken = await self._confirmed.broken(is_paused=is_paused, with_entries=not is_fork)
         if await self._inspector.reports_loss() != is_paused and not broken:
-            raise Broken(f"the restore of {name} says is_paused={is_paused}, and its node says the opposite")
-        doubtful = {
-            partner
-            for partner in self._partners()
-            if partner not in self._heard - self._failed or not self._is_sound(partner)
-        }
-        has_lied = bool(self._partners() & self._ledger.liars)
-        is_excused = is_paused and doubtful and not any(promise.keeps_secret for promise in broken.values())
-        if broken and not (is_excused or has_lied):
+            raise Broken(f"the repair of {name} says is_paused={is_paused}, and its node says the opposite")
+        is_doubtful = is_fork or not all(
+            partner in repaired.heard and self._is_sound(partner) for partner in self._partners()
+        )
+        is_shut = not any(promise.keeps_secret for promise in broken.values())
+        if broken and not ((is_paused and is_doubtful and is_shut) or self._has_lying_partner()):
             state = "has paused" if is_paused else "pauses nothing"
-            raise Broken(f"the restore of {name} {state}, and lacks what was confirmed: {list(broken)[:6]}")
+            raise Broken(f"the repair of {name} {state}, and lacks what was confirmed: {list(broken)[:6]}")
         for text in broken:
             del self._confirmed.promises[text]
             self._trace.note("excused", name, text)
-        self._trace.note("restored paused" if is_paused else "restored whole", name)
+        return broken
+
+    async def _check_entries(self) -> None:
+        """Raise `Broken` unless a fork's entries can be read, now that staff have sent their contents."""
+        if broken := await self._confirmed.broken(is_paused=True):
+            raise Broken(f"after its fork {self._host.name} lacks what was confirmed: {list(broken)[:6]}")
+
+    def _has_lying_partner(self) -> bool:
+        return bool(self._partners() & self._ledger.liars)
+
+    async def _await_finding(self, partner: str) -> None:
+        """Raise `Broken` unless the doctor learns that a returned partner has confirmed decisions."""
+        waited_s = 0
+        while not self._recovery.has_lost_decisions:
+            waited_s += 1
+            if waited_s > FINDING_S:
+                raise Broken(f"{partner} is back with lost decisions, and {self._host.name} has no finding")
+            await asyncio.sleep(1)

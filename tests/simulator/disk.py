@@ -36,6 +36,8 @@ class Disk:
         self.step = step
         self.is_lost = False
         """Whether the disk is destroyed. What a restore writes in its place meets no faults."""
+        self.is_spared = False
+        """Whether an operator's command runs, so that no write is a step."""
         self._random = random
         self._is_torn = is_torn
         self._kept: dict[str, bytes] | None = None
@@ -137,7 +139,7 @@ def installed(disks: Callable[[], list[Disk]]) -> Iterator[None]:
         if path not in known and (found := [disk for disk in disks() if path.is_relative_to(disk.data)]):
             known[path] = found[0]
         disk = known.get(path)
-        return None if disk is None or disk.is_lost else disk
+        return None if disk is None or disk.is_lost or disk.is_spared else disk
 
     def opening(self: SqliteDatabase, path: Path, *arguments: Any, **options: Any) -> None:
         disk = disk_of(path)
@@ -172,10 +174,11 @@ def installed(disks: Callable[[], list[Disk]]) -> Iterator[None]:
 
     def writing(path: Path, data: bytes) -> None:
         disk = disk_of(path)
-        assert disk is not None, "only a running node writes segments"
+        if disk is None:
+            return pledger.base.files.write_unsynced(path, data)
         disk.step("write")
         pledger.base.files.write_unsynced(path, data)
-        disk.wrote_unsynced(path)
+        return disk.wrote_unsynced(path)
 
     SqliteDatabase.__init__ = opening  # type: ignore[method-assign]
     SqliteDatabase.transaction = stepped  # type: ignore[method-assign]

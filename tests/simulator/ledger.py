@@ -61,7 +61,9 @@ class Participants:
     forced: set[str] = field(default_factory=set)
     """Restored machines that went on; until the repair they lack entries that they acknowledged."""
     destroyed: set[str] = field(default_factory=set)
-    """Agencies that have lost their server, and so have a new witness key that lets others cosign first."""
+    """Agencies that have lost their server, or its newest files."""
+    new_witnesses: set[str] = field(default_factory=set)
+    """Agencies whose repair has made a new witness key, which lets others cosign first."""
     liars: set[str] = field(default_factory=set)
     left: set[str] = field(default_factory=set)
     """Agencies that a later roster version names no more."""
@@ -84,11 +86,11 @@ class Participants:
         """Return the machines of one agency."""
         return [host for host in self.hosts.values() if host.config.agency == agency]
 
-    def contest(self, agency: str) -> None:
-        """Note that the log key of an agency's era 1 may sign anything from now on."""
+    def contest(self, agency: str, era: int = 1) -> None:
+        """Note that the log key of an agency's era may sign anything from now on."""
         self.contested.add(agency)
         self.wounded.add(agency)
-        self.spoiled.add(f"test/{agency}/1")
+        self.spoiled.add(f"test/{agency}/{era}")
 
     def drop(self, agency: str) -> None:
         """Note that an agency is to leave: nobody follows its log from now on."""
@@ -122,5 +124,5 @@ class Participants:
 
     def _witnesses(self, able: set[str], agencies: int) -> int:
         """Count those who cosign. A new key needs enough others before it, and the log's owner is none."""
-        old_keys = able - self.destroyed
+        old_keys = able - self.new_witnesses
         return len(able if len(old_keys) - 1 >= cosignatures_first(agencies) else old_keys)

@@ -6,7 +6,8 @@ Addresses are ``http://<agency>``; `routes` says which of a forked agency's mach
 
 import asyncio
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from random import Random
 from typing import Protocol
@@ -70,14 +71,27 @@ class SimulatedNetwork:
         self.blocked.clear()
         self.loss, self.delay_s, self.doubled = 0.0, 0.004, 0.0
 
-    async def carry(self, sender: str, url: str, request: Request) -> Response:
-        """Carry one request and its answer; raise `Unreachable` where either does not arrive."""
+    @contextmanager
+    def cut_off(self, name: str, others: Iterable[str]) -> Iterator[None]:
+        """Let nothing pass between a machine and some others."""
+        pairs = {pair for other in others for pair in ((name, other), (other, name))}
+        self.cut |= pairs
+        try:
+            yield
+        finally:
+            self.cut -= pairs
+
+    async def carry(self, sender: str, url: str, request: Request, *, is_counted: bool = True) -> Response:
+        """Carry one request and its answer; raise `Unreachable` where either does not arrive.
+
+        A command's request is not counted, because `asked` bounds the work of the nodes.
+        """
         address, request = url.removeprefix(SCHEME), replace(request, address=sender)
         if address in self.moved.values() and sender in self.machines:
             await asyncio.sleep(self._random.uniform(0.01, 2.0))
             raise Unreachable(f"no answer from {url}: the address is dead")
         receiver = self.routes.get((sender, address), self.moved.get(address, address))
-        self.asked[sender, receiver] = self.asked.get((sender, receiver), 0) + 1
+        self.asked[sender, receiver] = self.asked.get((sender, receiver), 0) + is_counted
         await self._pass(sender, receiver, request)
         response = await self._ask(receiver, request)
         lie = self.lies.get(receiver)

@@ -5,6 +5,7 @@ Each family gets a slip, opens it and makes a link. Then it, or the office, take
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import count, cycle
@@ -55,6 +56,8 @@ class SchoolLife:
         self._confirmed = confirmed
         self._chance = staff.options.chance("families")
         self._numbers = count()
+        self._linked = list[_Family]()
+        """Families whose link was confirmed before an accident began, and that have decided nothing yet."""
         self._decisions = cycle(self._chance.sample(DECISIONS, len(DECISIONS)))
 
     async def go_on(self) -> None:
@@ -64,13 +67,29 @@ class SchoolLife:
             while True:
                 await asyncio.sleep(self._chance.expovariate(1 / PAUSE_S))
                 try:
-                    await self._act(await self._enrol())
+                    await (self.let_one_decide() if self._linked else self._act(await self._enrol()))
                 except _Unanswered:
                     self._staff.trace.note("gave up", self._staff.machine)
 
         async with asyncio.TaskGroup() as group:
             for _ in range(FAMILIES_AT_ONCE):
                 group.create_task(one_by_one())
+
+    async def make_links(self, families: int) -> None:
+        """Wait until so many families have a confirmed link, which a later decision may close."""
+        while len(self._linked) < families:
+            with suppress(_Unanswered):
+                if await self._link(family := await self._enrol()):
+                    self._linked.append(family)
+
+    async def let_one_decide(self) -> None:
+        """Let a family of `make_links` take its decision."""
+        with suppress(_Unanswered):
+            await self._decide(self._linked.pop(), next(self._decisions))
+
+    async def enrol_pupil(self) -> None:
+        """Write an entry that takes nothing away."""
+        await self._staff.place(self._staff.agency.enrol(f"pupil {next(self._numbers)}", by=OFFICE))
 
     async def _enrol(self) -> _Family:
         name = f"family {next(self._numbers)}"
@@ -85,22 +104,25 @@ class SchoolLife:
         return _Family(name=name, mark=records[-1], printed=printed, own=key(name), link=link)
 
     async def _act(self, family: _Family) -> None:
+        await self._link(family)
+        if self._chance.random() < 0.8:
+            await self._decide(family, next(self._decisions))
+
+    async def _link(self, family: _Family) -> bool:
+        """Open the slip and make a link; return whether the link is confirmed."""
         signature = family.own.sign(OPEN_DOMAIN + family.printed.public_key)
         opening = OfFamily(name="open", arguments={"key": family.own.public_key, "key_signature": signature})
         if await self._send(family.printed, opening) is not None:
             self._promise("opened slip", family, self._sees_mark, may_pause=True)
         blank = bytes(SEALED_BYTES)
         terms = {"records": family.mark.hash, "until": DAY + 30, "is_part": 0, "note": blank}
-        if (
-            await self._ask(family, "link", key=family.link.public_key, sealed_name=blank, **terms)
-            is not None
-        ):
-            self._promise("link", family, self._shows_mark, may_pause=True)
-        if self._chance.random() < 0.8:
-            self._confirmed.release("link", family.name)
-            await self._decide(family, next(self._decisions))
+        if await self._ask(family, "link", key=family.link.public_key, sealed_name=blank, **terms) is None:
+            return False
+        self._promise("link", family, self._shows_mark, may_pause=True)
+        return True
 
     async def _decide(self, family: _Family, decision: str) -> None:
+        self._confirmed.release("link", family.name)
         pseudonym = family.mark.pseudonym
         if decision == "ended link":
             answer = await self._ask(family, "end_link", key=family.link.public_key)

@@ -4,12 +4,14 @@ The invariants later look for every acknowledged entry, and must find no refused
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from email.utils import formatdate
 from pathlib import Path
 
-from ledger.crypto import sealing_public_key
+from ledger.crypto import SigningKey, sealing_public_key
+from ledger.entry import sign_public
 from ledger.errors import LedgerError, VerificationError
 from ledger.governance.public_records import card_in
 from ledger.origin import Origin, Place, parse_origin
@@ -17,7 +19,9 @@ from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import NoteVerifier, parse_note, verifier_of
 from ledger.tlog.proof import parse_proof
 from node.directory.opening_file import ERA_FILE, read_repair
+from node.service.file_inventory import REGISTRAR_KEY_FILE
 from node.service.node import Node
+from pledger.base.keyfile import read_key_file
 from pledger.protocol.environment import drive
 from pledger.protocol.messages import UNSAVED, ProblemAnswer, Request, Response
 from pledger.protocol.procedures import check_receipt, submit
@@ -25,8 +29,8 @@ from pledger.protocol.submission import Submission, format_submission
 from tests.simulator.network import SCHEME, SimulatedNetwork
 from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
-from tests.support.agencies import Agency
-from tests.support.memory_ledger import key, seed
+from tests.support.agencies import PASSPHRASE, Agency
+from tests.support.memory_ledger import seed
 
 BUSY = {429, 503}
 """Come back later: the node waits, is full, or its clock is wrong."""
@@ -65,6 +69,8 @@ class AgencyStaff:
     """Entry ids that were refused, and never sent again."""
     turned_down: set[bytes] = field(default_factory=set)
     """Entry ids whose refusal staff have seen, also while they did not trust the node."""
+    log_keys: set[bytes] = field(default_factory=set)
+    """The public log keys that repairs have made."""
     is_done: bool = False
     is_trusting: bool = True
     """False where the node may refuse valid entries (after a fork), or its answers are lies."""
@@ -110,22 +116,43 @@ class AgencyStaff:
                 lost = submission.entry.header.entry_id
                 self.acknowledged = [entry for entry in self.acknowledged if entry.entry_id != lost]
 
+    async def grant_again(self) -> None:
+        """Let a new registrar admit the clerk again, because a repair may cancel the old one's grants."""
+        if (self.agency.directory / REGISTRAR_KEY_FILE).exists():
+            await self._deliver(self._grant(f"clerk {self.machine}"))
+
     async def go_on(self, number: int) -> None:
         """Write a further entry with a new clerk's key."""
         clerk = f"clerk {number} after {self.machine}"
-        await self._deliver(self.agency.grant(clerk))
+        await self._deliver(self._grant(clerk))
         pupil = self.agency.enrol(f"{self.machine} {number} after", by=clerk, number=number)
         await self._deliver(pupil)
 
-    def know(self, origin: Origin, key_name: str) -> None:
-        """Learn the log key of a later era."""
-        public = key(f"{origin.agency} {key_name}").public_key
-        self.verifiers[origin] = verifier_of(str(origin), public)
+    def _grant(self, clerk: str) -> Submission:
+        """Return a grant by the registrar, whose key is in the folder once a repair has replaced it."""
+        grant = self.agency.grant(clerk)
+        path = self.agency.directory / REGISTRAR_KEY_FILE
+        if not path.exists():
+            return grant
+        *_, secret = read_key_file(path, PASSPHRASE).values()
+        header = grant.entry.header
+        fields = {"ledger_id": header.ledger_id, "agency": header.agency, "created_day": header.created_day}
+        return replace(grant, entry=sign_public(grant.entry.bodies, signer=SigningKey(secret), **fields))
 
     def know_card(self, origin: Origin, directory: Path) -> None:
         """Learn the log key of the era whose opening a real command has put into the agency's folder."""
         card = card_in(read_repair(directory / ERA_FILE).opening.bodies)
         self.verifiers[origin] = verifier_of(str(origin), card.log_key)
+        self.log_keys.add(card.log_key)
+
+    @contextmanager
+    def sent_to(self, machine: str) -> Iterator[None]:
+        """Let the agency's address lead staff and families to another machine."""
+        self.network.routes[self._wire, self.agency.name] = machine
+        try:
+            yield
+        finally:
+            self.network.routes[self._wire, self.agency.name] = self.machine
 
     def take_over(self, other: AgencyStaff) -> None:
         """Take over the entries and receipts of the staff at the agency's other machine."""

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib import import_module
 from queue import SimpleQueue
 from threading import Thread
@@ -22,6 +22,7 @@ from unittest.mock import patch
 
 from node.admin.repair import rebuild_log
 from node.directory.config import Config
+from pledger.base import keyfile
 from pledger.client import http_client
 from pledger.protocol.messages import Request, Response
 from tests.simulator.disk import Crash
@@ -48,16 +49,16 @@ class Screen:
 
 
 class Terminal:
-    """The terminal of a machine whose node does not run."""
+    """The terminal of a machine. After a command the machine stays attended (`Host.attend`)."""
 
     def __init__(self, host: Host, carry: Carry) -> None:
         """``carry`` takes the commands' requests to the other machines."""
         import_module("tests.clock")  # which lets `datetime.now` follow `time.time`
         self._program = import_module("cli.main").pledger
-        self._program.commands["node"]  # a module that is loaded in a turn could keep that turn's clock
+        self._program.commands["repair"]  # a module that is loaded in a turn could keep that turn's clock
         self._host = host
-        self._carry = carry
-        self._random = host.options.chance(host.name, "terminal")
+        self._carry_out = carry
+        self._random = host.options.chance(host.name, "terminal", host.births)
         self._work = SimpleQueue[Work | int]()
         """From the command: what it waits for, and at last its exit code."""
         self._results = SimpleQueue[asyncio.Future[Any]]()
@@ -65,10 +66,20 @@ class Terminal:
 
     async def type(self, *words: object) -> Screen:
         """Run a command to its end."""
+        await self._host.attend()
+        with patch.object(self._host.disk, "is_spared", new=True):
+            return await self._take_turns(list(map(str, words)))
+
+    async def _carry(self, url: str, request: Request) -> Response:
+        if url == self._host.config.local_url:
+            return await self._host.serve(replace(request, address="localhost"))
+        return await self._carry_out(url, request)
+
+    async def _take_turns(self, words: list[str]) -> Screen:
         loop = asyncio.get_running_loop()
         answer = io.StringIO()
         remarks = io.StringIO()
-        thread = Thread(target=self._run, args=(list(map(str, words)),), daemon=True)
+        thread = Thread(target=self._run, args=(words,), daemon=True)
         with self._turn(answer, remarks):
             thread.start()
             work = self._work.get()
@@ -98,6 +109,7 @@ class Terminal:
             (time, "monotonic", lambda: elapsed_s),
             (time, "sleep", lambda seconds: self._wait(asyncio.sleep(seconds))),
             (os, "urandom", self._random.randbytes),
+            (keyfile, "DEFAULT_COST", keyfile.COST_MIN),
             (sys, "stdin", io.StringIO()),
             (http_client, "HttpConnection", lambda *_: _Connection(self._wait, self._carry)),
             (ThreadPoolExecutor, "submit", _at_once),
@@ -135,11 +147,19 @@ class Terminal:
 
     @contextmanager
     def _temporary_node(self, config: Config, passphrase: str) -> Iterator[None]:
+        """Run a node on a command's folder, at this machine's address."""
+        host = self._host.second(self._host.name, config)
         try:
-            self._wait(self._host.start_stand_in(config, passphrase))
+            self._wait(_start(host))
             yield
         finally:
-            self._wait(self._host.stop_stand_in())
+            self._wait(host.shut_down())
+            host.network.machines[host.name] = self._host
+
+
+async def _start(host: Host) -> None:
+    host.start()
+    await host.until_ready()
 
 
 def _at_once(pool: ThreadPoolExecutor, function: Callable[..., Any], *arguments: object) -> Future[Any]:

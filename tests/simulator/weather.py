@@ -72,7 +72,7 @@ class MachineFaults:
         while True:
             await asyncio.sleep(chance.expovariate(1 / 6))
             kind = chance.random()
-            if not host.is_up:
+            if not host.is_up or host.is_attended:
                 pass
             elif kind < 0.6:
                 host.steps_left = chance.randrange(STEPS_MAX if chance.random() < 0.5 else 12)
@@ -84,7 +84,7 @@ class MachineFaults:
                 await asyncio.sleep(chance.expovariate(1 / 2))
                 if not host.is_up:
                     host.start()
-                    if chance.random() < 0.2:
+                    if chance.random() < 0.2 and not host.is_attended:
                         host.steps_left = chance.randrange(60)  # again, while it starts
 
     async def _skew(self, host: Host, chance: Random) -> None:
