@@ -32,10 +32,10 @@ PATIENCE_S = 8.0
 """Virtual seconds after which it dies without them."""
 STEPS_MAX = 60
 SNAPSHOT_PAUSE_S = 0.1
-LATE_S = 100.0
-"""The most virtual seconds for which a late partner stays away. The operator gives it up before."""
-FINDING_S = 150.0
-"""Virtual seconds within which a node must hear what a returned partner holds: two of its tries."""
+AWAY_S = {"holder unheard": RETRY_S, "partner late": 100.0}
+"""The most virtual seconds for which the holder misses the repair. The operator gives up a late one."""
+FINDING_S = 200
+"""Virtual seconds within which a node must hear what a returned partner holds: three of its tries."""
 
 
 class DestructionStory:
@@ -86,48 +86,59 @@ class DestructionStory:
     async def _strike_and_repair(self) -> bool:
         """Return whether the repair has paused."""
         host, staff, options = self._host, self._staff, self._host.options
-        circumstance = self._chance.choice(CIRCUMSTANCES)
-        accidents = ["lost folder"]
-        accidents += ["snapshot"] * options.has("snapshots")
-        accidents += ["clone"] * 2 * (options.has("clones") and not options.has("skew"))
-        accident = options.chance("accident", host.births).choice(accidents)
         while not (holders := self._sound_holders()):
             await asyncio.sleep(0.5)
         spared = self._chance.choice(holders)
-        is_late = options.has("late") and accident != "clone"
-        snapshot = await self._take_snapshot(spared) if accident == "snapshot" else None
-        if options.has("cards"):
-            await self._operator.issue_card(("node",))
-        if accident == "clone":
-            await self._school.make_links(2)
-            await CloneFork(self._ledger, self._operator, self._school).play()
-        else:
-            await self._lose("holder unheard" if is_late else circumstance, spared, snapshot)
+        accident = self._draw_accident()
+        is_fork = accident == "clone"
+        circumstance = (
+            "" if is_fork else "partner late" if options.has("late") else self._chance.choice(CIRCUMSTANCES)
+        )
+        await self._strike(accident, circumstance, spared)
         with self._cut(f"staff of {host.name}", [host.name]):
             await asyncio.sleep(self._chance.uniform(0, 3))
             if options.has("turns"):
                 await self._restart_partners()
-            away_s = LATE_S if is_late else RETRY_S * (circumstance == "holder unheard")
-            repaired = await self._repair(spared, away_s)
-            broken = await self._check_list(repaired, is_fork=accident == "clone")
-            has_lost = not all(promise.is_entry for promise in broken.values())
-            if is_late and has_lost and all(map(self._is_sound, self._partners())):
+            has_more = circumstance == "partner late" and self._alone_holds_decisions(spared)
+            repaired = await self._repair(spared, AWAY_S.get(circumstance, 0))
+            broken = await self._check_list(repaired, is_fork=is_fork)
+            if has_more and spared not in repaired.heard and all(map(self._is_sound, self._partners())):
                 await self._await_finding(spared)
         await staff.post_lost(await self._operator.up())
-        if accident == "clone":
+        if is_fork:
             await self._check_entries()
         if self._recovery.has_lost_decisions:
             await self._recovery.settle_lost_decisions()
         self._trace.note("restored paused" if repaired.is_paused else "restored whole", host.name)
-        if repaired.is_paused and not broken:
+        if repaired.is_paused and not (broken or has_more):
             self._trace.note("paused without a loss", host.name)
         staff.is_trusting = True
         await staff.go_on(host.births)
         return repaired.is_paused
 
+    def _draw_accident(self) -> str:
+        """Draw an accident. A clone needs a right clock, because a postdated log stalls both copies."""
+        options = self._host.options
+        accidents = ["lost folder"]
+        accidents += ["snapshot"] * 2 * options.has("snapshots")
+        accidents += ["clone"] * 4 * (options.has("clones") and not options.has("skew"))
+        return self._chance.choice(accidents)
+
+    async def _strike(self, accident: str, circumstance: str, spared: str) -> None:
+        if accident != "lost folder" or circumstance == "partner late":
+            await self._school.make_links(2)
+        snapshot = await self._take_snapshot(spared) if accident == "snapshot" else None
+        if self._host.options.has("cards"):
+            await self._operator.issue_card(("node",))
+        if accident == "clone":
+            await CloneFork(self._ledger, self._operator, self._school).play()
+            return
+        await self._lose(circumstance, spared)
+        if snapshot:
+            await self._put_back(snapshot)
+
     async def _take_snapshot(self, holder: str) -> Path:
         """Copy the folder, and wait until a partner holds an entry that the copy lacks."""
-        await self._school.make_links(2)
         size = (await self._operator.up()).own.sequencer.state.size
         snapshot = take_snapshot(self._host)
         await self._school.enrol_pupil()
@@ -136,18 +147,17 @@ class DestructionStory:
             await asyncio.sleep(0.5)
         return snapshot
 
-    async def _lose(self, circumstance: str, spared: str, snapshot: Path | None) -> None:
+    async def _lose(self, circumstance: str, spared: str) -> None:
         families = asyncio.create_task(self._school.go_on())
         try:
-            await asyncio.sleep(self._chance.uniform(0, 4))
+            if circumstance != "partner late":
+                await asyncio.sleep(self._chance.uniform(0, 4))
             async with self._under(circumstance, spared):
                 await self._kill()
                 self._destroy(circumstance)
         finally:
             if not families.cancel():
                 families.result()
-        if snapshot:
-            await self._put_back(snapshot)
 
     async def _put_back(self, snapshot: Path) -> None:
         """Put a snapshot in the folder's place. A node that starts from it may sign a second history."""
@@ -284,11 +294,18 @@ class DestructionStory:
     def _has_lying_partner(self) -> bool:
         return bool(self._partners() & self._ledger.liars)
 
+    def _alone_holds_decisions(self, partner: str) -> bool:
+        name = self._host.name
+        hosts = (self._ledger.hosts[holder] for holder in self._partners() & self._ledger.hosts.keys())
+        heads = {host.name: newest_head(host.config.data, name) for host in hosts}
+        own = heads.pop(partner)
+        others = [(head.era, head.decisions) for head in heads.values() if head]
+        return bool(own and others and (own.era, own.decisions) > max(others))
+
     async def _await_finding(self, partner: str) -> None:
         """Raise `Broken` unless the doctor learns that a returned partner has confirmed decisions."""
-        waited_s = 0
-        while not self._recovery.has_lost_decisions:
-            waited_s += 1
-            if waited_s > FINDING_S:
-                raise Broken(f"{partner} is back with lost decisions, and {self._host.name} has no finding")
+        for _ in range(FINDING_S):
+            if self._recovery.has_lost_decisions:
+                return
             await asyncio.sleep(1)
+        raise Broken(f"{partner} is back with lost decisions, and {self._host.name} has no finding")

@@ -99,7 +99,7 @@ class Recovery:
         def is_tired_of(advice: str) -> bool:
             return advice in said and sum(advice in screen for screen in screens) > self._patience
 
-        if "takes the root key and a stopped node" in said:
+        if "stop the node if it runs" in said:
             await host.stop()
             return []
         if "add --ignore-replicas" in said and "stop the node and add --replica 1" in said:
