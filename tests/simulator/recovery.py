@@ -60,8 +60,11 @@ class Recovery:
         self._failed = set[str]()
         """The agencies at which one of these requests has failed."""
 
-    async def repair(self, *known: str) -> Repaired:
-        """Type the command, with the options that the operator knows, until the node has opened its era."""
+    async def repair(self, *known: str, reason: str = "") -> Repaired:
+        """Type the command, with the options that the operator knows, until the node has opened its era.
+
+        She adds the ``reason`` only if the command finds nothing to repair, and so asks for one.
+        """
         options = list(known)
         screens = list[str]()
         for _ in range(ATTEMPTS_MAX):
@@ -69,7 +72,10 @@ class Recovery:
             answer = _answer_of(screen)
             if not answer.get("origin"):
                 screens.append(" ".join(f"{screen.remarks} {screen.answer}".split()))
-                options += await self._follow(screens, is_needless=not screen.code)
+                if reason and not screen.code:
+                    options += ["--reason", reason]
+                else:
+                    options += await self._follow(screens, is_needless=not screen.code)
             elif await self._open(answer):
                 return Repaired(is_paused=answer["is_paused"], heard=self._heard - self._failed)
         raise Broken(f"pledger repair does not mend {self._host.name}: {screens[-1:]}")
