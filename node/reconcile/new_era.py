@@ -540,6 +540,8 @@ def check_planned_last(cosignature_history: CosignatureHistory, own: Origin, rec
     would leave out the new leaves. Then the agencies that cosigned them could cosign nothing in the new era.
     And if the new card had dropped a registrar, the registrar would have the right again. New leaves that
     nobody has cosigned are moved to the new era later, but cards never are.
+
+    The node cosigns first, and then asks the others. So its own cosignature counts for those on their way.
     """
     log = cosignature_history.logs.branch(own, MAIN)
     branches = cosignature_history.logs.branches(own.agency)
@@ -554,7 +556,9 @@ def check_planned_last(cosignature_history: CosignatureHistory, own: Origin, rec
     card = cosignature_history.logs.state(own).authority.card
     newer_heads = [log.head] if card and card.place >= Place(own.era, max(planned, default=0)) else []
     last = cosignature_history.last_cosigned(own.agency)
-    for head in {head for name, heads in last.items() if name != own.agency for head in heads}:
+    if len(cosignature_history.rosters()[-1].agencies) == 1:
+        last.pop(own.agency, None)
+    for head in {head for heads in last.values() for head in heads}:
         is_of_log = head.era == own.era and branches.contains((log.head,), head)
         is_closed = any(branches.covers(close, head) for close in reconcile.closes)
         if is_of_log and not branches.contains(kept, head) and not is_closed:

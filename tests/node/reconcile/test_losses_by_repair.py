@@ -1,9 +1,11 @@
 """A repair for a lost key pauses families' links if another copy of the node may have run."""
 
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
+from node.gossip.cosigning import CosignatureCollector
 from tests.support.forking_nodes import (
     OWNER,
     SECOND,
@@ -108,10 +110,11 @@ def test_an_own_hourly_entry_by_a_replaced_key_is_no_loss(net: Net) -> None:
     keys = tuple(key(f"{OWNER} {name}").public_key for name in ("system.2", "system"))
     planned_era = plan(net, reason_code="key_lost", card={"system_keys": keys})
     owner = net.peers[OWNER]
-    with owner.node.stores.database.transaction():
-        owner.node.contents.make_entry_due()
-    net.wait_for(lambda: owner.held(OWNER) > planned_era.plan.reconcile.kept.size, 200)
-    open_second_era(net, planned_era)
+    with patch.object(CosignatureCollector, "choose", return_value=None):  # nobody is asked to cosign it
+        with owner.node.stores.database.transaction():
+            owner.node.contents.make_entry_due()
+        net.wait_for(lambda: owner.held(OWNER) > planned_era.plan.reconcile.kept.size, 200)
+        open_second_era(net, planned_era)
     net.blocked.clear()
     net.wait_for(lambda: certified(net, SECOND), 600)
     close_a_branch_of_the_first_era(net)
