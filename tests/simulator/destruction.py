@@ -166,9 +166,9 @@ class DestructionStory:
         snapshot.rename(host.config.directory)
         host.disk.is_lost = False
         self._ledger.spoiled.add(str(self._ledger.eras.get(host.name, self._staff.agency.origin)))
-        await host.attend()
         if self._chance.random() < 0.5:
             host.release()
+        await host.attend()
 
     def _partners(self) -> set[str]:
         """Return all who have been the agency's partners."""

@@ -118,7 +118,12 @@ class Recovery:
             return ["--replica", "1"]
         if is_tired_of("add: --without"):
             return " ".join(dict.fromkeys(re.findall(r"--without [\w-]+", said))).split()
-        if (is_needless or "start the node" in said) and not host.disk.is_lost:
+        waits_for_restore = "If they are being restored too, start the node" in said and any(
+            other.is_attended and not other.is_up
+            for other in self._ledger.hosts.values()
+            if other is not host
+        )
+        if is_needless or waits_for_restore:
             host.release()
         await asyncio.sleep(RETRY_S)
         return []
@@ -168,7 +173,7 @@ class Recovery:
         """Start the node unless it runs; return whether it opens the signed era."""
         host = self._host
         origin = parse_origin(answer["origin"])
-        self._operator.staff.know_card(origin, host.config.directory)
+        self._operator.staff.know_opening(host.config.directory)
         if answer["source"] != "database":
             self._watch.forget(host.name)
             host.config = load_config(host.config.directory)
@@ -186,6 +191,8 @@ class Recovery:
         is_paused = answer["is_paused"]
         if any(loss.id.hex() == answer["entry_id"] for loss in node.stores.losses.all()) != is_paused:
             raise Broken(f"the repair of {host.name} says is_paused={is_paused}, and its node the opposite")
+        for placed in node.own.sequencer.state.authority.cards:  # the plan may keep a thief's valid era
+            self._operator.staff.know_card(placed.card)
         self._ledger.mended(origin)
         self._trace.note("repaired", host.name, origin.era, answer["source"], *answer["doubts"])
         if is_paused:

@@ -13,7 +13,7 @@ from pathlib import Path
 from ledger.crypto import SigningKey, sealing_public_key
 from ledger.entry import sign_public
 from ledger.errors import LedgerError, VerificationError
-from ledger.governance.public_records import card_in
+from ledger.governance.public_records import Card, card_in
 from ledger.origin import Origin, Place, parse_origin
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import NoteVerifier, parse_note, verifier_of
@@ -139,10 +139,13 @@ class AgencyStaff:
         fields = {"ledger_id": header.ledger_id, "agency": header.agency, "created_day": header.created_day}
         return replace(grant, entry=sign_public(grant.entry.bodies, signer=SigningKey(secret), **fields))
 
-    def know_card(self, origin: Origin, directory: Path) -> None:
+    def know_opening(self, directory: Path) -> None:
         """Learn the log key of the era whose opening a real command has put into the agency's folder."""
-        card = card_in(read_repair(directory / ERA_FILE).opening.bodies)
-        self.verifiers[origin] = verifier_of(str(origin), card.log_key)
+        self.know_card(card_in(read_repair(directory / ERA_FILE).opening.bodies))
+
+    def know_card(self, card: Card) -> None:
+        """Learn the log key of a card's era."""
+        self.verifiers[parse_origin(card.origin)] = verifier_of(card.origin, card.log_key)
         self.log_keys.add(card.log_key)
 
     @contextmanager
