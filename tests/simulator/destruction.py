@@ -287,7 +287,12 @@ class DestructionStory:
         return broken
 
     async def _check_entries(self) -> None:
-        """Raise `Broken` unless a fork's entries can be read, now that staff have sent their contents."""
+        """Raise `Broken` unless a fork's entries can be read, now that staff have sent their contents.
+
+        If each copy has accepted an enrolment of the same pupil, one displaces the other.
+        """
+        for entry_id in self._staff.double_enrolments():
+            self._confirmed.release("entry", entry_id.hex()[:8])
         if broken := await self._confirmed.broken(is_paused=True):
             raise Broken(f"after its fork {self._host.name} lacks what was confirmed: {list(broken)[:6]}")
 

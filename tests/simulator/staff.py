@@ -4,6 +4,7 @@ The invariants later look for every acknowledged entry, and must find no refused
 """
 
 import asyncio
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -115,6 +116,18 @@ class AgencyStaff:
                     self.fail(f"{self._wire}: what was acknowledged is refused: {refusal.problem}", refusal)
                 lost = submission.entry.header.entry_id
                 self.acknowledged = [entry for entry in self.acknowledged if entry.entry_id != lost]
+
+    def double_enrolments(self) -> list[bytes]:
+        """Return the ids of the acknowledged entries that enrol a pupil whom another one enrols too."""
+        pupils = {
+            entry_id: record.pseudonym
+            for entry_id, submission in self.sent.items()
+            if entry_id in self.receipts and submission.private
+            for record in submission.private.records
+            if record.kind == "enrolment"
+        }
+        counts = Counter(pupils.values())
+        return [entry_id for entry_id, pupil in pupils.items() if counts[pupil] > 1]
 
     async def grant_again(self) -> None:
         """Let a new registrar admit the clerk again, because a repair may cancel the old one's grants."""
