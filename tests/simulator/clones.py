@@ -52,7 +52,7 @@ class CloneFork:
         host, network = self._host, self._host.network
         await self._until_writing()
         clone = self._clone()
-        apart = clone if not self._is_clone_heard else host
+        apart = host if self._is_clone_heard else clone
         with network.cut_off(apart.name, self._others):
             if self._is_clone_heard:
                 await self._work_at_original()

@@ -81,7 +81,7 @@ class DestructionStory:
         self.is_done = True
 
     def check(self) -> None:
-        """Do nothing: the list was checked after each restore."""
+        """Do nothing: the list was checked after each repair."""
 
     async def _strike_and_repair(self) -> bool:
         """Return whether the repair has paused."""
@@ -91,9 +91,7 @@ class DestructionStory:
         spared = self._chance.choice(holders)
         accident = self._draw_accident()
         is_fork = accident == "clone"
-        circumstance = (
-            "" if is_fork else "partner late" if options.has("late") else self._chance.choice(CIRCUMSTANCES)
-        )
+        circumstance = "" if is_fork else self._draw_circumstance()
         await self._strike(accident, circumstance, spared)
         with self._cut(f"staff of {host.name}", [host.name]):
             await asyncio.sleep(self._chance.uniform(0, 3))
@@ -123,6 +121,9 @@ class DestructionStory:
         accidents += ["snapshot"] * 2 * options.has("snapshots")
         accidents += ["clone"] * 4 * (options.has("clones") and not options.has("skew"))
         return self._chance.choice(accidents)
+
+    def _draw_circumstance(self) -> str:
+        return "partner late" if self._host.options.has("late") else self._chance.choice(CIRCUMSTANCES)
 
     async def _strike(self, accident: str, circumstance: str, spared: str) -> None:
         if accident != "lost folder" or circumstance == "partner late":

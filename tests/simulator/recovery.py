@@ -118,6 +118,8 @@ class Recovery:
             return ["--replica", "1"]
         if is_tired_of("add: --without"):
             return " ".join(dict.fromkeys(re.findall(r"--without [\w-]+", said))).split()
+        if "If their addresses have changed" in said:
+            self._enter_new_addresses()
         waits_for_restore = "If they are being restored too, start the node" in said and any(
             other.is_attended and not other.is_up
             for other in self._ledger.hosts.values()
@@ -127,6 +129,11 @@ class Recovery:
             host.release()
         await asyncio.sleep(RETRY_S)
         return []
+
+    def _enter_new_addresses(self) -> None:
+        path = self._host.config.directory / FILE_NAME
+        for address, agency in self._host.network.moved.items() if path.exists() else ():
+            path.write_text(path.read_text().replace(f'["{SCHEME}{agency}"]', f'["{SCHEME}{address}"]'))
 
     async def _type(self, *options: str) -> Screen:
         host = self._host

@@ -82,6 +82,8 @@ class AgencyStaff:
         self._chance = self.options.chance(self.machine, "staff")
         self.verifiers: dict[Origin, NoteVerifier] = {self.agency.origin: self.agency.verifier}
         """The log key of each era that the agency opened."""
+        self._outdated = set[bytes]()
+        """The ids of a replaced registrar's grants, which nobody sends any more."""
         self._wire = f"staff of {self.machine}"
         self.network.routes[self._wire, self.agency.name] = self.machine
 
@@ -132,7 +134,9 @@ class AgencyStaff:
     async def grant_again(self) -> None:
         """Let a new registrar admit the clerk again, because a repair may cancel the old one's grants."""
         if (self.agency.directory / REGISTRAR_KEY_FILE).exists():
-            await self._deliver(self._grant(f"clerk {self.machine}"))
+            clerk = f"clerk {self.machine}"
+            self._outdated.add(self.agency.grant(clerk).entry.header.entry_id)
+            await self._deliver(self._grant(clerk))
 
     async def go_on(self, number: int) -> None:
         """Write a further entry with a new clerk's key."""
@@ -209,7 +213,7 @@ class AgencyStaff:
             return responses[-1]
 
         wait_s = 0.2
-        while True:
+        while entry_id not in self._outdated:
             was_trusting = self.is_trusting
             try:
                 receipt = await drive(carry, f"{SCHEME}{self.agency.name}", submit(data))
@@ -226,6 +230,7 @@ class AgencyStaff:
                 pass
             await asyncio.sleep(wait_s * self._chance.uniform(0.5, 1.5))
             wait_s = min(wait_s * 2, 5.0)
+        return None
 
     def _is_final(
         self, answer: ProblemAnswer, entry_id: bytes, finally_refused: tuple[int, ...], *, is_trusting: bool
