@@ -34,8 +34,8 @@ STEPS_MAX = 60
 SNAPSHOT_PAUSE_S = 0.1
 AWAY_S = {"holder unheard": RETRY_S, "partner late": 100.0}
 """The most virtual seconds for which the holder misses the repair. The operator gives up a late one."""
-FINDING_S = 200
-"""Virtual seconds within which a node must hear what a returned partner holds: three of its tries."""
+FINDING_S = 130
+"""Virtual seconds within which a node must hear what a returned partner holds: two of its tries."""
 
 
 class DestructionStory:
