@@ -20,7 +20,7 @@ from node.gossip.peer_client import PeerClient
 from node.own_log.own_log import OwnLog
 from node.partners import messages
 from node.partners.replica_ends import ReplicaEnd, parse_end
-from node.partners.segments import Header, parse_header
+from node.partners.segments import Header, parse_header, partners_of
 from node.records.store.losses import Loss
 from node.records.store.stores import Stores
 from node.store.status_files import LATE_FILE, late_name, read_late_note, write_note
@@ -52,12 +52,20 @@ class LateReplicas:
     async def compare(self, partners: Sequence[str]) -> None:
         """Look at what these partners hold, unless that is done. They must know the present era."""
         era = self._own.origin.era
-        for agency in partners if era > 1 else ():
+        for agency in (*partners, *self._former_partners()) if era > 1 else ():
             if self._env.elapsed_s() >= self._due_s.get((agency, era), 0.0):
                 self._due_s[agency, era] = self._env.elapsed_s() + RETRY_S
                 with suppress(LedgerError), contained("peer"):  # the partner's own task reports its faults
                     await self._env.run_in_db_thread(self._note, await self._fetch_ends(agency))
                     self._due_s[agency, era] = math.inf
+
+    def _former_partners(self) -> list[str]:
+        """Return the members that were partners under an earlier roster. They take no further segments."""
+        name = self._own.origin.agency
+        rosters = [placed.roster.agencies for placed in self._own.sequencer.state.authority.adopts]
+        newest = rosters[-1] if rosters else {}
+        ever = {partner for agencies in rosters for partner in partners_of(name, agencies)}
+        return [agency for agency in sorted(ever & newest.keys()) if agency not in partners_of(name, newest)]
 
     async def _fetch_ends(self, agency: str) -> list[ReplicaEnd]:
         listing = await self._client.drive(agency, lambda: messages.fetch_listing(self._nonce()))
