@@ -32,6 +32,8 @@ PAUSE_S = 0.7
 """Mean seconds between the arrivals of two families."""
 FAMILIES_AT_ONCE = 3
 ATTEMPTS = 4
+LINK_ATTEMPTS = 30
+"""A node whose partners take no segments confirms nothing, and answers at once."""
 
 
 class _Unanswered(Exception):
@@ -76,14 +78,18 @@ class SchoolLife:
                 group.create_task(one_by_one())
 
     async def make_links(self, families: int) -> None:
-        """Wait until so many families have a confirmed link, which a later decision may close."""
-        while len(self._linked) < families:
+        """Try to give so many families a confirmed link, which a later decision may close."""
+        for _ in range(LINK_ATTEMPTS):
+            if len(self._linked) >= families:
+                return
             with suppress(_Unanswered):
                 if await self._link(family := await self._enrol()):
                     self._linked.append(family)
 
     async def let_one_decide(self) -> None:
-        """Let a family of `make_links` take its decision."""
+        """Let a family of `make_links` take its decision, if there is one."""
+        if not self._linked:
+            return
         with suppress(_Unanswered):
             await self._decide(self._linked.pop(), next(self._decisions))
 
