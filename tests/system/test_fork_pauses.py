@@ -299,6 +299,14 @@ def test_a_fork_of_which_only_the_proof_is_known_is_a_doubt(
     assert any(NO_LAST_WORD in doubt for doubt in doubts), doubts
 
 
+@long
+def test_a_copy_that_has_counted_alike_is_a_doubt_before_its_fork_is_known(story: Story) -> None:
+    story.copies.work_at_server(lambda: story.district.end_link(story.living))
+    story.copies.work_at_clone(story.end)
+    doubts = ask("repair", *story.district.here, "--dry-run", "--reason", "key_lost")["doubts"]
+    assert "the replica at sport has decisions that this database lacks" in doubts
+
+
 def test_a_silent_partner_stops_the_repair_until_it_is_given_up(story: Story) -> None:
     story.copies.fork()
     story.copies.stop("sport")
