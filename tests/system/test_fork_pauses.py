@@ -192,6 +192,17 @@ def clone_put_back(story: Story) -> tuple[str, ...]:
     return (NO_LAST_WORD,)
 
 
+def switched_on_when_stopped(story: Story) -> tuple[str, ...]:
+    """The operator then switches that clone's replication on, so that it may tell the partners."""
+    copies = story.copies
+    settings = (copies.clone / "node.toml").read_text()
+    clone_put_back(story)
+    (copies.clone / "node.toml").write_text(settings)
+    with copies.clone_in_place():
+        copies.learn_of_fork()
+    return (NO_LAST_WORD,)
+
+
 def switched_on_afterwards(story: Story) -> tuple[str, ...]:
     copies = story.copies
     settings = (copies.clone / "node.toml").read_text()
@@ -265,6 +276,7 @@ def stolen_keys(story: Story) -> tuple[str, ...]:
                 pupil_left,
                 rejected_entry,
                 unsaved_at_clone,
+                switched_on_when_stopped,
                 switched_on_afterwards,
                 withdrawal_only_in_a_replica,
                 forged_word,
