@@ -133,6 +133,19 @@ def test_the_example_in_the_guide(drill: Drill, clone: Server, language: str) ->
     check_mended(drill, era=2, commands=0)
 
 
+@pytest.mark.long
+def test_a_clone_that_starts_after_the_repair_suspects_no_theft(drill: Drill, clone: Server) -> None:
+    clone.systemctl("stop")
+    drill.district.type("pledger repair")
+    drill.region.wait_for_rest()
+    clone.systemctl("start")
+    wait_for(
+        lambda: any(log["origin"] == "test/district/2" for log in clone.status().get("logs", ())), "era 2"
+    )
+    said = clone.type("pledger node doctor").text
+    assert "another copy of this node is running" in said and "stolen" not in said
+
+
 def test_a_restore_beside_a_running_node(drill: Drill, tmp_path: Path) -> None:
     district, sport = drill.region.servers
     [backup] = district.backups.iterdir()
