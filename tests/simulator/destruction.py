@@ -34,6 +34,8 @@ STEPS_MAX = 60
 SNAPSHOT_PAUSE_S = 0.1
 AWAY_S = {"holder unheard": RETRY_S, "partner late": 100.0}
 """The most virtual seconds for which the holder misses the repair. The operator gives up a late one."""
+LAST_ACCIDENT_S = 90.0
+"""The virtual time after which no further accident strikes, so that the run can come to rest."""
 FINDING_S = 130
 """Virtual seconds within which a node must hear what a returned partner holds: two of its tries."""
 
@@ -76,8 +78,9 @@ class DestructionStory:
             await self._staff.place(grant)  # until it is confirmed, so that somebody can read afterwards
             await asyncio.sleep(1)
         for _ in range(self._chance.randint(1, LOSSES_MAX)):
-            if await self._strike_and_repair():
-                break  # the families of a paused school decide nothing
+            is_paused = await self._strike_and_repair()  # the families of a paused school decide nothing
+            if is_paused or asyncio.get_running_loop().time() > LAST_ACCIDENT_S:
+                break
         self.is_done = True
 
     def check(self) -> None:

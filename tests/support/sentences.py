@@ -7,7 +7,7 @@ from tools import texts
 
 OF_OPERATORS = re.compile(
     "cli/commands/(agency/(agency|agency_prompts|backup|forks|node|repair|restore(_check|_plans)?|roster)"
-    "|agency/(card|repair|replica|restore|roster)_steps"
+    "|agency/((card|repair|roster)_steps|repair_(dialogue|outcome|text)|source_text)"
     "|auditor/(export|fork_text|verify)|start/demo[a-z_]*)[.]py"
 )
 """What these print stays English, beside their errors and help: no member of staff reads it."""

@@ -63,7 +63,7 @@ def _source_lines(plan: RepairPlan) -> Iterator[str]:
                 "instead, with --ignore-replicas."
             )
         case NewKeys() if plan.given_up:
-            yield translated(f"new keys give up {replica_line(plan.given_up)}")
+            yield f"new keys give up {replica_line(plan.given_up)}"
 
 
 def describe_lost_decisions(plan: LostDecisions) -> list[str]:
