@@ -239,7 +239,7 @@ class Dialogue:
             check_wanted(question, yes=self._yes)
 
     def _question(self, plan: RepairPlan) -> str | None:
-        """Return the question about a plan. A backup that replaces nothing needs none."""
+        """Return the question about a plan. A named backup that replaces nothing needs none."""
         directory = self._wishes.directory
         agency = plan.config.agency
         match plan.source:
@@ -253,7 +253,10 @@ class Dialogue:
                 )
             case Backup():
                 moved = f"Move the node's files in {directory.resolve()} to {plan.lost_name}"
-                return f"{moved}, and restore the backup?" if plan.lost_name else None
+                if plan.lost_name:
+                    return f"{moved}, and restore the backup?"
+                is_named = self._wishes.source is not None or self._wishes.is_restore
+                return None if is_named else f"Restore the node in {directory} from that backup?"
 
     def _newer_replica_lines(self, better: BetterReplica) -> list[str]:
         """Show both sources, with a command for each."""

@@ -56,9 +56,10 @@ def source_lines(sources: Sources | None) -> list[str]:
         return []
     backup = "the last backup: none is known here. If you have a newer one, name it"
     if note := sources.backup_note:
-        backup = _local_line(
-            f"the last backup: {note.file}, of {time_text(made_s_of(note))} UTC", sources.backup
-        )
+        which = "the last backup"
+        if sources.damaged_backup:
+            which = f"{sources.damaged_backup} is damaged; the last good backup"
+        backup = _local_line(f"{which}: {note.file}, of {time_text(made_s_of(note))} UTC", sources.backup)
     lines = {
         "database": _local_line("the node's own database", sources.database),
         "backup": backup,
