@@ -66,7 +66,7 @@ class Keyring:
         if not self.holds(use, public_key):
             raise Conflict(
                 "the node has not loaded the {use} key {public_key}… that the agency's card lists: restart "
-                "the node. If this error remains, run pledger node doctor",
+                "the node. If this error remains, its operator should run the doctor",
                 use=use,
                 public_key=public_key.hex()[:16],
             )

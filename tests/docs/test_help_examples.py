@@ -49,6 +49,7 @@ AFTER_TROUBLE = {
     "roster leave": ("is the only agency", 2),
     "staff give-up": ("does not wait for the key", 2),
     "node restore --from": ("is the newest source", 2),
+    "repair --from": ("stop the node first", 2),
     "node restore --check": ("no agency has a replica", 3),
     "correct ENTRY": ("only a lasting or a suspect record", 2),
     "prove ENTRY -o certificates.csv": ("lasting = true", 2),

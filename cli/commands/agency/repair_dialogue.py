@@ -210,7 +210,7 @@ class Dialogue:
         with output.progress() as progress:
             yield progress
 
-    def confirm(self, plan: RepairPlan | LostDecisions, earlier: RepairPlan | None = None) -> None:
+    def approve(self, plan: RepairPlan | LostDecisions, earlier: RepairPlan | None = None) -> None:
         """Show a plan, also with ``--yes``, and ask. Ask again only if a decision has changed."""
         if isinstance(plan, LostDecisions):
             output.remark_parts(*describe_lost_decisions(plan))

@@ -56,7 +56,7 @@ def settle_lost_decisions(config: Config, wishes: Wishes, operator: Operator) ->
         pupils = set[bytes]().union(*found)
         plan = LostDecisions(replicas=holders, families=len(pupils) if found else None)
         if wishes.goal == "sign":
-            operator.confirm(plan)
+            operator.approve(plan)
             today = day_number(operator.now().date())
             told = read_told_note(config.data)
             locked = lock_pupils(keys, pupils | pupils_to_ask(keys, told, today))

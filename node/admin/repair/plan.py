@@ -190,5 +190,5 @@ class Operator(Protocol):
     def step(self, step: Step) -> AbstractContextManager[Progress]:
         """Follow a step that may take long."""
 
-    def confirm(self, plan: RepairPlan | LostDecisions, earlier: RepairPlan | None = None) -> None:
+    def approve(self, plan: RepairPlan | LostDecisions, earlier: RepairPlan | None = None) -> None:
         """Read a plan, and raise unless it is wanted. ``earlier`` was confirmed before the log went on."""

@@ -311,7 +311,7 @@ class _Repair:
         plan = replace(plan, doubts=evidence.doubts or [NO_PROOF])
         if self.wishes.goal == "preview":
             raise _Previewed(plan)
-        self.operator.confirm(plan)
+        self.operator.approve(plan)
         return Repaired(plan=plan)
 
     def _open_era(self, plan: RepairPlan, evidence: Evidence) -> Repaired:
@@ -326,7 +326,7 @@ class _Repair:
         planned, plan, pause = self._plan_era(plan, evidence)
         if self.wishes.goal == "draft":
             return Repaired(plan=plan, draft=self._draft(config, planned, pause))
-        operator.confirm(plan)
+        operator.approve(plan)
         root = operator.root_key()
         assert root is not None, "nobody confirms a plan that she cannot sign"
         check_root_key(config, root)
@@ -334,7 +334,7 @@ class _Repair:
         for _ in range(PLANS_MAX):
             earlier = plan
             planned, plan, pause = self._plan_era(plan, evidence)  # same keys, but the log may have grown
-            operator.confirm(plan, earlier)
+            operator.approve(plan, earlier)
             signed = eras.sign_opening(self._draft(config, planned, pause), root)
             eras.install_opening(config, signed, copies=self.wishes.copies)
             if (outcome := diagnosis.wait_for_era(config, signed.opening)).state != "refused":

@@ -134,7 +134,7 @@ WITHOUT_A_TERMINAL = {
     "agency/agency.py": "refuses without a new passphrase",
     "agency/agency_prompts.py": "refuses the registrars that no option names",
     "agency/new_agency.py": "takes the code that was typed for the title too",
-    "agency/repair_steps.py": "confirms no registrar",
+    "agency/repair_dialogue.py": "confirms no registrar",
     "school/enrol.py": "refuses a namesake, and a class without a year",
     "school/fields.py": "refuses a record that lacks a field",
     "school/import_dialog.py": "takes no suggestion, and names the missing answers",
