@@ -69,8 +69,8 @@ class MissedEndings:
                 secrets[name] = stand_in_secret(name, hashes[hashes.index(name) ^ 1])
         with self.stores.database.transaction():
             bodies.endings.put(secrets, {})
-            bodies.endings.note_erased(secrets)
-            self.endings.note([record for _, name, _ in rows if (record := bodies.record(name))])
+            bodies.endings.note_erased(sorted(secrets))
+            self.endings.note_earlier([record for _, name, _ in rows if (record := bodies.record(name))])
         return rows
 
     def _note_displaced(self, moved: MovedRecords, rows: Rows) -> Rows:
