@@ -23,6 +23,7 @@ COMMITS = {
     "0.5.0": "a9578e7d",
     "0.6.0": "5f60341a",
     "0.7.0": "9be6078f",
+    "0.8.0": "def18cfa2",
 }
 PREVIOUS = list(COMMITS)[-1]
 

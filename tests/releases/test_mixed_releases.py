@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cli.terminal.options import now
-from tests.releases.history import NEW, PREVIOUS, Program, source_of
+from tests.releases.history import NEW, Program, source_of
 from tests.support.agencies import PASSPHRASE, Agency, Nodes, wait_for
 from tests.support.office_client import OfficeClient
 from tests.support.operator_commands import ask
@@ -20,7 +20,7 @@ UPGRADE = "upgrade the older one"
 
 
 @pytest.mark.parametrize("first", ["node", "workspace"])
-@pytest.mark.parametrize("release", ["0.6.0", PREVIOUS])
+@pytest.mark.parametrize("release", ["0.6.0", "0.7.0"])
 def test_whichever_upgrades_first_the_clerk_is_told_and_nothing_is_lost(
     release: str, first: str, tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -73,14 +73,14 @@ def check_office(office: OfficeClient, *, is_old: bool) -> None:
 
 
 @pytest.mark.parametrize(("cut_off", "states"), [((), ["open", "ended"]), (("sport",), ["paused", "ended"])])
-def test_a_partner_of_the_previous_release_confirms_but_cannot_rule_a_loss_out_alone(
+def test_a_partner_of_release_070_confirms_but_cannot_rule_a_loss_out_alone(
     cut_off: tuple[str, ...], states: list[str], tmp_path: Path, nodes: Nodes
 ) -> None:
     """It does not say whether it has run since the last segment."""
-    old = Program(Path(sys.executable), source_of(PREVIOUS, tmp_path))
+    old = Program(Path(sys.executable), source_of("0.7.0", tmp_path))
 
     class WithOldPartner(District):
-        roster_format = 2  # the previous release cannot read a new ledger
+        roster_format = 2  # that release cannot read a new ledger
 
         def serve(self, *names: str) -> None:
             if "centre" in names:

@@ -28,7 +28,7 @@ from tools.bench import report
 from tools.bench.measuring import processor_s, scratch_folder, spent_s
 from tools.bench.revisions import TODAY, Side, check_out
 
-RELEASE = "0.7.0"
+RELEASE = "0.8.0"
 ROUNDS = 9
 
 

@@ -2,7 +2,7 @@
 
 The time begins when the workspace is open, and ends when all three agencies have certified the last entry.
 Most lines begin only when the file has been read. Nodes publish every 50 ms, so that little time is spent in
-waiting for them. The node has a quarter of a million records before the first import, and replicates them
+waiting for them. The node has 600,000 further records before the first import, and replicates them
 to both witnesses.
 """
 
@@ -47,7 +47,7 @@ ROWS: dict[Size, int] = {"quick": 512, "full": 20_480}
 """Rows of a list, and pupils in the class register."""
 FACTS: dict[Size, int] = {"quick": 500, "full": 10_000}
 """Marks that a program appends, and that the clerk imports for comparison."""
-FILLED: dict[Size, int] = {"quick": 2_000, "full": 250_000}
+FILLED: dict[Size, int] = {"quick": 2_000, "full": 600_000}
 """Records of further pupils, which the node has before the first import."""
 ROUNDS = 3
 """Imports of each shape. An import takes several seconds."""

@@ -1,7 +1,7 @@
 """Measures what replication to two partners costs, beside a ledger with ``replication = false``.
 
-Both ledgers have three real nodes, and get the same work in turns. A third ledger has a million records.
-Its node makes a snapshot, loses its folder, and is restored from the partners.
+Both ledgers have three real nodes, are filled, and get the same work in turns. A third ledger has a million
+records. Its node makes a snapshot, loses its folder, and is restored from the partners.
 """
 
 import os
@@ -32,7 +32,8 @@ from tests.support.agencies import (
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.rest import at_rest
 from tools.bench import filled, timed_node
-from tools.bench.appending import CLIENTS, LIST_RECORDS, BusySchool
+from tools.bench.appending import CLIENTS, append_lists, append_marks
+from tools.bench.busy_schools import FILLED, LIST_RECORDS, BusySchools
 from tools.bench.importing import AGENCIES, PUPIL_RECORDS, enrolment, mark
 from tools.bench.measuring import (
     ROUNDS,
@@ -64,10 +65,10 @@ Figures = Mapping[str, float]
 
 
 def prepare(scratch: Path, size: Size) -> None:
-    """Found the three ledgers, and fill the large node."""
+    """Found the three ledgers, and fill the first node of each."""
     found = partial(found_agencies, names=AGENCIES, publish_interval_s=1.0, pull_interval_s=1.0)
-    found(scratch / "on", replication=True)
-    found(scratch / "off", replication=False)
+    for name, replication in (("on", True), ("off", False)):
+        BusySchools(found(scratch / name, replication=replication)[AGENCIES[0]], size).fill(FILLED[size])
     owner = found(scratch / "large", replication=True)[AGENCIES[0]]
     _fill(owner, RECORDS[size])
     _write_real_keys(owner, scratch / ROOT_KEY_FILE)
@@ -104,14 +105,13 @@ def _write_real_keys(owner: Agency, root_key: Path) -> None:
 def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the costs of daily work, and then those of a snapshot and of a restore."""
     yield from _daily_lines(scratch, size)
-    yield from _large_lines(scratch, RECORDS[size])
+    yield from _large_lines(scratch, size)
 
 
 def _daily_lines(scratch: Path, size: Size) -> Iterator[Measurement]:
-    with _running(scratch / "on") as on, _running(scratch / "off") as off:
-        for ledger in (on, off):
-            ledger.school.prepare()
+    with _running(scratch / "on", size) as on, _running(scratch / "off", size) as off:
         filled.wait_replicated(on.node.agency)
+        wait_until_idle(on.node.process.pid)
 
         def lines_of(work: Callable[[Ledger], Figures]) -> Callable[..., Measurement]:
             return partial(_line, SharedRounds(partial(work, on)), SharedRounds(partial(work, off)))
@@ -140,10 +140,11 @@ def _daily_lines(scratch: Path, size: Size) -> Iterator[Measurement]:
         yield line("bytes", f"{name}: a partner's disk", "bytes", beside=None)
 
 
-def _large_lines(scratch: Path, records: int) -> Iterator[Measurement]:
+def _large_lines(scratch: Path, size: Size) -> Iterator[Measurement]:
+    records = RECORDS[size]
     owner, partner, _ = filled.reopened(scratch / "large", AGENCIES).values()
     owner.change_config("replication = true", "replication = false")
-    with _running(scratch / "large") as ledger:
+    with _running(scratch / "large", size) as ledger:
         quiet = {"mb": peak_mb(ledger.node.process.pid)}
         line = partial(_line, SharedRounds(ledger.make_snapshot), SharedRounds(lambda: quiet), rounds=1)
         name = f"a snapshot of {records:,} records"
@@ -202,10 +203,10 @@ def _line(
 
 
 @contextmanager
-def _running(folder: Path) -> Iterator[Ledger]:
+def _running(folder: Path, size: Size) -> Iterator[Ledger]:
     nodes = Nodes()
     try:
-        yield Ledger(nodes, list(filled.reopened(folder, AGENCIES).values()))
+        yield Ledger(nodes, list(filled.reopened(folder, AGENCIES).values()), size)
     finally:
         nodes.end()
 
@@ -213,26 +214,26 @@ def _running(folder: Path) -> Iterator[Ledger]:
 class Ledger:
     """The running nodes of an agency and of its two partners."""
 
-    def __init__(self, nodes: Nodes, agencies: Sequence[Agency]) -> None:
+    def __init__(self, nodes: Nodes, agencies: Sequence[Agency], size: Size) -> None:
         """Start the nodes, and wait until they have each other's logs."""
         self._nodes = nodes
         self._owner, *partners = agencies
         self._partners = [nodes.start(partner) for partner in partners]
         self.node = nodes.start(self._owner, python=timed_node.PYTHON)
-        self.school = BusySchool(self._owner, self.node.process.pid)
+        self._schools = BusySchools(self._owner, size)
         self.copies = [SegmentFolder(partner.config().data, self._owner.name) for partner in partners]
         at_rest(nodes, 600)
 
     def append_lists(self, count: int) -> Figures:
         """Append class lists one after the other."""
         with self._measuring(1000 / count) as figures:
-            self.school.append_lists(count)
+            append_lists(self._schools, count)
         return figures
 
     def append_marks(self, count: int) -> Figures:
         """Append single marks from many clerks at once."""
         with self._measuring(1000 / count) as figures:
-            self.school.append(count)
+            append_marks(self._schools, count)
         return figures
 
     def append_lone_marks(self, count: int) -> Figures:
@@ -240,7 +241,7 @@ class Ledger:
         before_bytes = _disk_bytes(self.copies[0])
         with self._measuring(1000 / count) as figures:
             for _ in range(count):
-                self.school.append(1)
+                append_marks(self._schools, 1)
                 time.sleep(LONE_EVERY_S)
         return {**figures, "bytes": (_disk_bytes(self.copies[0]) - before_bytes) / count}
 

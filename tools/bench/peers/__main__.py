@@ -15,6 +15,7 @@ from pathlib import Path
 
 from tests import clock
 from tools.bench import appending, big_tree, replicating, report, verifying
+from tools.bench.busy_schools import LIST_RECORDS
 from tools.bench.measuring import Measurement, Result, Size, scratch_folder
 from tools.bench.peers import confirming, git, rows, servers
 from tools.bench.peers.node_peer import HYPERCORE, SSB, LeftOut, NodePeer
@@ -23,10 +24,12 @@ from tools.bench.scrubs import without_scrubs
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
 APPENDED: dict[Size, int] = {"quick": 512, "full": 4_096}
 """Entries that are appended singly, which can take a millisecond each."""
-LISTS: dict[Size, int] = {"quick": 4, "full": 50}
+LISTS: dict[Size, int] = {"quick": 4, "full": 24}
 """Class lists that are appended one after the other."""
-REPLICATE_GOAL = 2.5
+LEAD_GOAL = 2.5
+"""Goal for copying and verifying a log, as a multiple of the speed of hypercore and of ssb-db2."""
 SERVER_TABLES = {"servers": servers.works, "confirming": confirming.works}
+LIBRARIES = "peers"
 
 Peer = tuple[str, Callable[[], float]]
 """The name of a program, and the function that measures it."""
@@ -35,19 +38,19 @@ Peer = tuple[str, Callable[[], float]]
 def main(words: list[str]) -> None:
     """Measure each program that can run here, in turns with pledger."""
     parser = argparse.ArgumentParser(prog="python -m tools.bench.peers")
-    parser.add_argument("--only", choices=SERVER_TABLES, help="make a single table of servers")
+    parser.add_argument("--only", choices=(*SERVER_TABLES, LIBRARIES), help="make a single table")
     parser.add_argument("--quick", action="store_true", help="small sizes: shows that it runs")
     parser.add_argument("--scratch", type=Path, default=None, help="a folder on a real disk")
     options = parser.parse_args(words)
     servers.check_programs()
     size: Size = "quick" if options.quick else "full"
-    for name in [options.only] if options.only else SERVER_TABLES:
+    for name in (name for name in SERVER_TABLES if options.only in (None, name)):
         with (
             scratch_folder(options.scratch) as scratch,
             closing(SERVER_TABLES[name](Path(scratch), size, APPENDED[size], LISTS[size])) as works,
         ):
             report.publish(name, report.measure_aloud(works, size), is_kept=size == "full")
-    if options.only:
+    if options.only in SERVER_TABLES:
         return
     results: list[Result] = []
     with scratch_folder(options.scratch) as scratch, ExitStack() as stack:
@@ -56,7 +59,7 @@ def main(words: list[str]) -> None:
                 results += report.measure_aloud([work], size)
             except LeftOut as error:
                 report.say(f"{work.reference_name}: left out: {error}")
-    report.publish("peers", results, is_kept=size == "full")
+    report.publish(LIBRARIES, results, is_kept=size == "full")
 
 
 def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]:
@@ -75,22 +78,24 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]
             f"copy a log of {count:,} entries",
             partial(replicate, count),
             peer.replicate(),
-            REPLICATE_GOAL,
+            LEAD_GOAL,
         )
     with_git = git.GitRepository(scratch / "git", count)
     big_tree.write(scratch / "tree", count)
     path = verifying.as_dossier(scratch / "tree")
-    checkers = [*(peer.verify() for peer in here), with_git.verify(), rows.verify(scratch / "rows.db", count)]
-    for checker in checkers:
-        yield _beside(f"verify {count:,} entries", lambda: verifying.verify_dossier(path, count), checker)
-    school = stack.enter_context(appending.serving(scratch / "appending"))
+    verify = partial(_beside, f"verify {count:,} entries", partial(verifying.verify_dossier, path, count))
     for peer in here:
-        yield _beside("append", partial(school.append, few), peer.append(few))
-    if SSB in here:  # `tools.bench.features` has this line for hypercore
+        yield verify(peer.verify(), LEAD_GOAL)
+    yield verify(with_git.verify())
+    yield verify(rows.verify(scratch / "rows.db", count))
+    schools, _ = stack.enter_context(appending.serving(scratch / "appending", size))
+    for peer in here:
+        yield _beside("append", partial(appending.append_marks, schools, few), peer.append(few))
+    if SSB in here:
         lists = LISTS[size]
-        length = appending.LIST_RECORDS
-        name = f"store class lists of {length} records durably"
-        line = _beside(name, partial(school.append_lists, lists), SSB.append_lists(lists, length))
+        name = f"store class lists of {LIST_RECORDS} records durably"
+        ours = partial(appending.append_lists, schools, lists)
+        line = _beside(name, ours, SSB.append_lists(lists, LIST_RECORDS))
         yield replace(line, unit="records/s")
 
 

@@ -1,7 +1,6 @@
-"""Measures the two aims beside other programs, and how much of the node's time is cryptography.
+"""Measures the aim for a single mark beside etcd, and how much of the node's time is cryptography.
 
-A single mark may cost the node `SINGLE_GOAL` times what a key costs etcd. Class lists are to be stored at
-`LIST_GOAL` of hypercore's rate. etcd does no cryptography. hypercore hashes each block and signs each list.
+A single mark may cost a filled node `SINGLE_GOAL` times what a key costs etcd, which does no cryptography.
 """
 
 import shutil
@@ -13,15 +12,15 @@ from pathlib import Path
 
 from tests.support.agencies import Nodes
 from tools.bench import appending, filled
-from tools.bench.appending import CLIENTS, LIST_RECORDS, BusySchool
+from tools.bench.appending import CLIENTS
+from tools.bench.busy_schools import LIST_RECORDS, BusySchools
 from tools.bench.measuring import Measurement, SharedRounds, Size
 from tools.bench.peers.cryptography_time import SORTS, Calls, noting_calls
-from tools.bench.peers.node_peer import HYPERCORE, LeftOut
-from tools.bench.peers.servers import append_all, etcd_members, node_of
+from tools.bench.peers.node_peer import LeftOut
+from tools.bench.peers.servers import Load, etcd_members, fill, lone_node, node_of
 from tools.bench.scrubs import without_scrubs
 
 SINGLE_GOAL = 3.0
-LIST_GOAL = 0.5
 SINGLES: dict[Size, int] = {"quick": 256, "full": 2_048}
 LISTS: dict[Size, int] = {"quick": 4, "full": 25}
 """Single marks and class lists in a round."""
@@ -30,62 +29,49 @@ LISTED = f"a mark in a class list of {LIST_RECORDS}"
 
 
 def works(scratch: Path, size: Size) -> Iterator[Measurement]:
-    """Yield the lines; raise `LeftOut` if etcd or hypercore cannot run here."""
+    """Yield the lines; raise `LeftOut` if etcd cannot run here."""
     if not shutil.which("etcd"):
         raise LeftOut("etcd is not here: apt install etcd-server")
     timed = scratch / "timed"
     watched = scratch / "watched"
-    for folder in (timed, watched):
-        appending.prepare(folder, size)
-    HYPERCORE.install(scratch / "hypercore")
-    singles = SINGLES[size]
-    lists = LISTS[size]
+    appending.prepare(timed, size)
+    appending.prepare(watched, size, records=0)  # the calls are the same in any node
+    singles = Load(lambda schools: schools.single_marks(SINGLES[size]), 1, CLIENTS)
+    lists = Load(lambda schools: schools.lists(LISTS[size]), LIST_RECORDS, 1)
     with without_scrubs(scratch):
-        with _served_here(watched) as school:
-            of_singles = _calls_for(school, school.bodies(singles), 1, CLIENTS)
-            of_lists = _calls_for(school, school.lists(lists), LIST_RECORDS, 1)
-        with appending.serving(timed) as school, etcd_members(scratch, 1) as etcd:
-            node = node_of(school)
-            append = partial(append_all, bodies=partial(school.bodies, singles), records=1, clients=CLIENTS)
-            ours = _rounds(partial(append, node), of_singles, singles)
-            theirs = SharedRounds(partial(append, etcd))
+        with _served_here(watched, size) as schools:
+            of_singles = _calls_for(schools, singles)
+            of_lists = _calls_for(schools, lists)
+        with lone_node(timed, size) as node, etcd_members(scratch, 1) as empty:
+            assert node.schools is not None
+            ours = _rounds(partial(singles.append, node, node.schools, size), of_singles, SINGLES[size])
+            _, theirs = singles.beside(node, fill(empty, node, size), size)
             yield _time_line(SINGLE, ours.figure("time"), theirs.figure("time"), "etcd", SINGLE_GOAL)
             yield from _share_lines(SINGLE, ours)
             name = f"{SINGLE}, without cryptography"
             yield _time_line(name, ours.figure("rest"), theirs.figure("time"), "etcd")
-
-            name, hypercore = HYPERCORE.append_lists(lists, LIST_RECORDS)
-            yield Measurement(
-                name=f"store class lists of {LIST_RECORDS} marks durably, with the signing client",
-                unit="records/s",
-                ours=partial(school.append_lists, lists),
-                reference=hypercore,
-                reference_name=name,
-                goal=LIST_GOAL,
-            )
-            append_lists = partial(append_all, node, partial(school.lists, lists), LIST_RECORDS, clients=1)
-            yield from _share_lines(LISTED, _rounds(append_lists, of_lists, lists * LIST_RECORDS))
+            append_lists = partial(lists.append, node, node.schools, size)
+            yield from _share_lines(LISTED, _rounds(append_lists, of_lists, LISTS[size] * LIST_RECORDS))
 
 
 @contextmanager
-def _served_here(folder: Path) -> Iterator[BusySchool]:
+def _served_here(folder: Path, size: Size) -> Iterator[BusySchools]:
     """Do the same as `appending.serving`, with the node in a thread of this process."""
     nodes = Nodes()
-    school = BusySchool(filled.reopened(folder, ("district",))["district"], node_pid=0)
+    schools = BusySchools(filled.reopened(folder, ("district",))["district"], size)
     try:
-        nodes.serve(school.agency)
-        school.prepare()
-        yield school
+        nodes.serve(schools.agency)
+        yield schools
     finally:
         nodes.end()
 
 
-def _calls_for(school: BusySchool, bodies: list[bytes], records: int, clients: int) -> Mapping[str, Calls]:
+def _calls_for(schools: BusySchools, load: Load) -> Mapping[str, Calls]:
     """Post submissions, and return the node's cryptographic calls. The clients have signed beforehand."""
-    node = node_of(school)
-    requests = [node.request(body, records) for body in bodies]
+    node = node_of(schools, [])
+    requests = [node.request(body, load.records) for body in load.bodies(schools)]
     with noting_calls() as calls:
-        appending.send_all(school.agency.url, requests, clients)
+        appending.send_all(node.url, requests, load.clients)
     return calls
 
 

@@ -1,13 +1,10 @@
 // hypercore: a log of blocks of BYTES under one key, its Merkle roots signed.
 // node hypercore.js append FOLDER COUNT BYTES   blocks one after the other, a signed root for each
 // node hypercore.js fill FOLDER COUNT BYTES     the same by the thousand, a signed root for each thousand
-// node hypercore.js lists FOLDER COUNT BYTES LENGTH   LENGTH blocks at a time, each batch on the disk before the next
 // node hypercore.js verify FOLDER COUNT         hash every block and node again, and check the root's signature
 // node hypercore.js serve FOLDER COUNT          offer the log, print {"port", "key"}, until killed
 // node hypercore.js pull FOLDER COUNT PORT KEY  replicate it into an empty log
 // Each but serve prints {"rate": blocks/s}, counted from when everything is loaded.
-const fs = require('fs')
-const path = require('path')
 const net = require('net')
 const Hypercore = require('hypercore')
 
@@ -21,17 +18,6 @@ function block (number, bytes) {
   return made
 }
 
-// hypercore never waits for the disk. Its RocksDB recovers from its write-ahead logs, so these are synced here.
-function syncLogs () {
-  const logs = fs.readdirSync(folder, { recursive: true }).filter(name => name.endsWith('.log'))
-  if (!logs.length) throw new Error('no write-ahead log')
-  for (const name of logs) {
-    const file = fs.openSync(path.join(folder, name), 'r')
-    fs.fdatasyncSync(file)
-    fs.closeSync(file)
-  }
-}
-
 const works = {
   async append (core, bytes) {
     for (let number = 0; number < count; number++) await core.append(block(number, bytes))
@@ -40,12 +26,6 @@ const works = {
     for (let start = 0; start < count; start += BATCH) {
       const numbers = Array.from({ length: Math.min(BATCH, count - start) }, (_, at) => start + at)
       await core.append(numbers.map(number => block(number, bytes)))
-    }
-  },
-  async lists (core, bytes, length) {
-    for (let start = 0; start < count; start += Number(length)) {
-      await core.append(Array.from({ length: Number(length) }, (_, at) => block(start + at, bytes)))
-      syncLogs()
     }
   },
   async verify (core) {
