@@ -1,6 +1,7 @@
 """An upgrade of a real node changes both databases or neither, in files and on a server."""
 
 import contextlib
+import queue
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -10,7 +11,7 @@ import pytest
 from ledger.errors import LedgerError
 from node.service import upgrade
 from node.store.database import Schema
-from tests.support.agencies import Agency, found_agencies, mark
+from tests.support.agencies import DEADLINE_S, Agency, found_agencies, mark
 from tests.support.staff_requests import take
 
 pytestmark = pytest.mark.slow
@@ -75,3 +76,17 @@ def test_a_database_with_a_store_of_a_later_version_is_refused(agency: Agency) -
         assert has_its_records(agency)
     with newer_version(), pytest.raises(LedgerError, match=r"\(new\): upgrade this program"):
         agency.node()
+
+
+def test_a_long_upgrade_reports_its_progress(agency: Agency, monkeypatch: pytest.MonkeyPatch) -> None:
+    events = queue.Queue[tuple[str, dict[str, object]]]()
+
+    def check_slowly(*_: object) -> None:
+        while (event := events.get(timeout=DEADLINE_S))[1]["done"] != ["tables"]:
+            assert event[0] == "store.upgrading"
+
+    monkeypatch.setattr(upgrade, "REPORT_S", 0.01)
+    monkeypatch.setattr(upgrade.jsonlog, "event", lambda name, **fields: events.put((name, fields)))
+    monkeypatch.setattr(upgrade, "_check_everything", check_slowly)
+    with newer_version():
+        assert has_its_records(agency)

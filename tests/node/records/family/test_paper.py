@@ -921,6 +921,6 @@ def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school
     body = StoredBody(strange.hash, 0, strange.owner_part, strange.shown_part, *tags, is_new=True)
     entry = StoredEntry(entry_id=seed("rejected"), place=Place(1, 900), records=[body])
     with school.node.records.requests.stores.database.transaction():
-        school.node.stores.bodies.put([entry])
+        school.node.stores.bodies.put([entry], {})
     school.take(school.agency.revoke("clerk", Place(1, 0)))
     assert school.node.contents.stolen_among([strange]) == {strange.hash}

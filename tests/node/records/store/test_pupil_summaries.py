@@ -158,7 +158,7 @@ def of_another_branch(school: SummarySchool, word: str) -> Submission:
         owed.private, owed.entry.header.entry_id, record_schema, Place(1, 1 << 36)
     )
     with school.node.stores.database.transaction():
-        school.bodies.put([stored])
+        school.bodies.put([stored], {})
     return owed
 
 
