@@ -77,7 +77,7 @@ def fetch_again(office: Office, request: PageRequest) -> Job:
     """Start downloading the records that this computer lacks. `OutboxSender` fetches the later batches."""
     session = yield say("Fetching pupils' records")
     queue_pupils(session, session.settled.all_pseudonyms())
-    if error := catch_up(session, "records").recovery_error:
+    if error := catch_up(session, "first_records").recovery_error:
         raise error
     ask_about_pupils(session, from_start=True)
     missing = MISSING.read(session.store)

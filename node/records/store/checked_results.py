@@ -1,55 +1,81 @@
-"""Remembers the new results that a check has accepted, so that their submission is not judged again.
+"""Remembers the results that a check has accepted, so that their submission is not judged again.
 
 Staff have each list checked before they sign it. A verdict is kept in memory, until any record of its pupil
-is stored or erased. All else on which it depends is its *basis*, which the caller supplies. Only keyed hashes
-are kept, so an erasure finds no text here.
+is stored or erased. All else on which it depends is its *basis*, which the caller supplies. Of a record, only
+a keyed hash is kept.
 """
 
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from ledger.records.record import SALT_BYTES, Record
 from node.records.store.datakeys import KeyStore
 
 RESULTS_MAX = 25_000
-"""Most verdicts that are kept, in at most 12 MB. The oldest go first."""
+"""Most results whose verdicts are kept, in at most 20 MB. The oldest go first."""
+
+
+class Fact(NamedTuple):
+    """How an accepted result is indexed."""
+
+    tag: bytes | None
+    """Its identity tag; None if that follows from the record's hash, which a check does not know."""
+    is_new: bool
+    """Whether no stored record has this tag."""
+
+
+class _Verdict(NamedTuple):
+    facts: dict[bytes, Fact]
+    """By `CheckedResults._content_tag`."""
+    summary: bytes | None
 
 
 class CheckedResults:
-    """Accepted marks and achievements, by the keyed hash of their pupil."""
+    """Accepted marks and achievements, with their corrections and withdrawals, by their pupil's tag."""
 
     def __init__(self, keys: KeyStore) -> None:
         self._keys = keys
-        self._of_pupil = OrderedDict[bytes, dict[bytes, bytes]]()
-        """For each pupil: the identity tag of each accepted result, by its `_content_tag`."""
+        self._of_pupil = OrderedDict[bytes, _Verdict]()
         self._count = 0
 
-    def keep(self, pupil_tag: bytes, basis: bytes, results: Iterable[tuple[Record, bytes]]) -> None:
-        """Remember a pupil's accepted results, each with its identity tag, in place of earlier ones.
+    def keep(
+        self, pupil_tag: bytes, basis: bytes, results: Iterable[tuple[Record, Fact]], summary: bytes | None
+    ) -> None:
+        """Remember a pupil's accepted results in place of earlier ones. Each must be valid alone.
 
-        Each must be valid without the others, and must state a fact that no stored record has.
+        ``summary`` is the row to store with all of them, or None if they leave the pupil's summary as it is.
         """
         self.forget([pupil_tag])
-        kept = self._of_pupil[pupil_tag] = {self._content_tag(record, basis): tag for record, tag in results}
-        self._count += len(kept)
+        facts = {self._content_tag(record, basis): fact for record, fact in results}
+        self._of_pupil[pupil_tag] = _Verdict(facts, summary)
+        self._count += len(facts)
         while self._count > RESULTS_MAX:
-            self._count -= len(self._of_pupil.popitem(last=False)[1])
+            self.forget([next(iter(self._of_pupil))])
 
     def forget(self, pupil_tags: Iterable[bytes]) -> None:
         """Drop the verdicts about these pupils."""
-        for tag in pupil_tags if self._of_pupil else ():
-            self._count -= len(self._of_pupil.pop(tag, ()))
+        for tag in pupil_tags:
+            if verdict := self._of_pupil.pop(tag, None):
+                self._count -= len(verdict.facts)
 
     def tags_of(self, pseudonyms: Iterable[bytes]) -> dict[bytes, bytes]:
         """Return by pseudonym the keyed hashes of those pupils about whom verdicts are kept."""
         tags = ((name, self._keys.pseudonym_tag(name)) for name in (pseudonyms if self._of_pupil else ()))
         return {name: tag for name, tag in tags if tag in self._of_pupil}
 
-    def identity_tags(self, pupil_tag: bytes, basis: bytes, records: Sequence[Record]) -> list[bytes] | None:
-        """Return the identity tags of a pupil's records; None unless each is another accepted result."""
-        kept = self._of_pupil.get(pupil_tag, {})
-        tags = [tag for record in records if (tag := kept.get(self._content_tag(record, basis)))]
-        return tags if len(set(tags)) == len(records) else None
+    def find(
+        self, pupil_tag: bytes, basis: bytes, records: Sequence[Record]
+    ) -> tuple[list[Fact], bytes | None] | None:
+        """Return the facts of a pupil's records, and the summary to store; None if no verdict covers them."""
+        if (verdict := self._of_pupil.get(pupil_tag)) is None:
+            return None
+        contents = dict.fromkeys(self._content_tag(record, basis) for record in records)
+        facts = [verdict.facts[content] for content in contents if content in verdict.facts]
+        is_part = len(facts) < len(verdict.facts)
+        if len(facts) < len(records) or (is_part and verdict.summary):
+            return None
+        return facts, verdict.summary
 
     def _content_tag(self, record: Record, basis: bytes) -> bytes:
         """Return a keyed hash of the basis, and of all that a check sees of a record: no salt, no source."""

@@ -148,7 +148,7 @@ def _are_records_missing(view: WorkspaceView, pupils: Collection[Pupil]) -> bool
     in the order of signing, so only a pupil's first records (notice, enrolment) are looked for. A key that
     may read neither can tell only whether a colleague has ever sent anything.
     """
-    if any(map(view.is_still_to_fetch, pupils)):
+    if view.is_still_to_fetch(*pupils):
         return True
     enrolled = {stay.pseudonym for pupil in pupils for stay in view.children.stays(pupil) if stay.is_enrolled}
     if not enrolled.isdisjoint(view.history.pupils_lacking_corrections):

@@ -75,6 +75,7 @@ class WorkspaceView:
             self._no_marks = without_mark(NO_MARKS.read(store))
             shared = Outbox(store, self.record_schema, box="shared")
             self.history = History(store, outbox, shared, datetime.now(UTC).date())
+        self._boxes = outbox, shared
         waiting = [stored for stored in unaccepted if stored.state == "waiting"]
         self.register = settled.after(change for stored in waiting for change in stored.changes)
         """The class register with the changes of all waiting entries."""
@@ -150,11 +151,9 @@ class WorkspaceView:
         count = sum(line.pseudonym not in self._duplicates for line in same)
         return f"{pupil.name} · {pupil.numbers[-1]}" if count > 1 else pupil.name
 
-    def is_still_to_fetch(self, pupil: Pupil) -> bool:
-        """Return whether records of a pupil may be at the node, and not on this computer yet."""
-        return any(
-            map(self.missing.is_still_to_fetch, {pupil.pseudonym, *self._owners_among({pupil.pseudonym})})
-        )
+    def is_still_to_fetch(self, *pupils: Pupil) -> bool:
+        """Return whether records of any of these pupils may be at the node, and not on this computer yet."""
+        return any(map(self.missing.is_still_to_fetch, self._owners_among({one.pseudonym for one in pupils})))
 
     def about(self, pupil: Pupil) -> list[Record]:
         """Return a pupil's live records, including records that wait for the node."""
@@ -178,9 +177,9 @@ class WorkspaceView:
     @cached_property
     def pupils_signed_twice(self) -> list[Pupil]:
         """The pupils at the school for whom `signed_twice` finds something."""
-        return [
-            pupil for pupil in self.register.pupils.values() if pupil.is_here and self.signed_twice(pupil)
-        ]
+        returned = {pupil.pseudonym for pupil in self.children.former.values()}
+        pupils = (pupil for pupil in self.register.pupils.values() if pupil.pseudonym in returned)
+        return [pupil for pupil in pupils if pupil.is_here and self.signed_twice(pupil)]
 
     def erased(self, pupil: Pupil) -> list[Erased]:
         """Return what a pupil's family has had destroyed, as far as this computer had copies."""
@@ -217,9 +216,11 @@ class WorkspaceView:
     def gradebook(self, year: str) -> Gradebook:
         """Return which marks the whole school has in a school year. No record is read for this."""
         if year not in self._gradebooks:
-            self._gradebooks[year] = self._gradebook(
-                self.register.pupils.values(), self.index.marks(year), year
-            )
+            book = self._gradebook(self.register.pupils.values(), self.index.marks(year), year)
+            of_earlier_views = self.store.cache("gradebooks")
+            if year in of_earlier_views:
+                book.take_over(of_earlier_views[year])
+            self._gradebooks[year] = of_earlier_views[year] = book
         return self._gradebooks[year]
 
     def gradebook_around(self, pupil: Pupil, year: str, use: Use = Use.READ) -> Gradebook:
@@ -330,8 +331,7 @@ class WorkspaceView:
 
     def stored(self, entry_ids: Collection[bytes]) -> list[OutboxEntry]:
         """Return `entries` with their hidden records, which the caller must not show."""
-        boxes = Outbox(self.store, self.record_schema), Outbox(self.store, self.record_schema, box="shared")
-        return [stored for outbox in boxes for stored in outbox.among(entry_ids)]
+        return [stored for outbox in self._boxes for stored in outbox.among(entry_ids)]
 
     def count_hidden(self, entry_ids: Collection[bytes]) -> int:
         """Count the hidden records of some entries that can still be withdrawn."""
@@ -385,17 +385,18 @@ class WorkspaceView:
         """
         is_live = dict[GivenMark, bool]()
         no_marks = set(self._no_marks)
+        with_state = self.history.tags_with_state()
         for tag, mark in () if self.history.is_key_refused else marks:
-            state = self.history.state_of_tag(tag)
-            if state is RecordState.LIVE:  # nearly all marks are, and operations on flags are slow
+            if tag not in with_state:  # nearly all marks, and operations on flags are slow
                 is_live[mark] = True
                 continue
+            state = self.history.state_of_tag(tag)
             is_readable = not obstacles(state, Use.READ)
             if state & UNSHOWN or (is_readable and obstacles(state, use)):
                 no_marks.add(NoMark(mark.pseudonym, mark.subject, year, mark.term))
             else:
                 is_live[mark] = is_live.get(mark) or is_readable
-        given = [mark for mark in is_live if is_live[mark]]
+        given = [mark for mark, counts in is_live.items() if counts]
         return Gradebook(
             pupils=pupils,
             marks=given,

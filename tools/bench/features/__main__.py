@@ -79,7 +79,8 @@ def _measure_beside_release(scratch: Path, seed: int, size: Size) -> list[Result
     compile_packages(release.tree)
     with ExitStack() as stack:
         today, earlier = (
-            School(side, scratch / side.name, Roll(PUPILS[size][0], seed), stack) for side in (TODAY, release)
+            School(side, scratch / side.name, Roll(PUPILS[size][-1], seed), stack)
+            for side in (TODAY, release)
         )
         return report.measure_aloud(aims.beside_release(today, earlier, size), size)
 

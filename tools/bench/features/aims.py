@@ -1,71 +1,80 @@
-"""Measures the aims for a single record: beside release 0.7.0, in the large school, and over a slow line."""
+"""Measures the aims: for the waits of a large school beside release 0.8.0, and for growth with the school."""
 
 import statistics
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
-from operator import attrgetter
 
 from tools.bench.features import calls, commands
+from tools.bench.features.catalogue import FEATURES
 from tools.bench.features.feature import Feature, Interface
 from tools.bench.features.school import School
-from tools.bench.features.waits import Wait
-from tools.bench.measuring import ROUNDS, Measurement, Size
+from tools.bench.measuring import ROUNDS, Measurement, SharedRounds, Size
 
-RELEASE = "0.7.0"
-CALL_GOAL = 0.2
-COMMAND_GOAL = 0.5
-"""Goals for an append, as multiples of the time in `RELEASE`."""
+RELEASE = "0.8.0"
+WAIT_GOAL = 0.5
+"""Goal for a long wait in the large school, as a multiple of that in `RELEASE`."""
+SILENCE_S_MAX = 2
 GROWTH_GOAL = 1.5
-ROUND_TRIP_S = 0.04
+FIRST_PAGE_GOAL = 2
 CALLS: dict[Size, int] = {"quick": 1, "full": 6}
 """Calls of the Python API in a round. A single call has too little processor time to compare."""
-
-_PROGRAM = attrgetter("program_s")
-_WITH_NODE = attrgetter("processor_s")
-_CLOCK = attrgetter("clock_s")
+_OF_OFFICE = {feature.name: feature for feature in FEATURES if feature.interface is Interface.OFFICE}
+FIRST_PAGE = _OF_OFFICE["the first page after a program's mark"]
 
 
 def beside_release(today: School, earlier: School, size: Size) -> Iterator[Measurement]:
-    """Yield the lines for an append. ``earlier`` is the same school in `RELEASE`, with its own node."""
-    line = partial(_line, size, ours=today, reference=earlier, reference_name=RELEASE)
-    yield line(calls.APPEND, "the program's processor time", _PROGRAM, CALL_GOAL)
-    yield line(commands.APPEND, "by the clock", _CLOCK, COMMAND_GOAL)
-    today.round_trip_s = ROUND_TRIP_S
-    earlier.round_trip_s = ROUND_TRIP_S
-    for feature in (calls.APPEND, commands.APPEND):
-        yield line(feature, f"by the clock, {1000 * ROUND_TRIP_S:.0f} ms of round trip", _CLOCK, None)
+    """Yield the lines for the longest waits. ``earlier`` is the same school in `RELEASE`, with its node."""
+    yield _line(size, FIRST_PAGE, FIRST_PAGE.name, None, ours=today, beside=(RELEASE, earlier))
+    for school in (today, earlier):
+        _OF_OFFICE["import everybody's marks in four subjects"].use(school)
+    for name in (
+        "download the school's records",
+        "withdraw everybody's marks",
+        "begin to fetch missing records",
+    ):
+        ours, theirs = (
+            SharedRounds(partial(_waits, _OF_OFFICE[name], school)) for school in (today, earlier)
+        )
+        line = partial(Measurement, unit="s", reference_name=RELEASE, at_least=False, rounds=1)
+        yield line(name=name, ours=ours.figure("wait"), reference=theirs.figure("wait"), goal=WAIT_GOAL)
+        yield line(
+            name=f"{name}: longest silence",
+            ours=ours.figure("silence"),
+            reference=theirs.figure("silence"),
+            limit=SILENCE_S_MAX,
+            is_paced=True,
+        )
+
+
+def _waits(feature: Feature, school: School) -> dict[str, float]:
+    wait = feature.use(school)
+    return {"wait": wait.clock_s, "silence": wait.silent_s or 0}
 
 
 def of_growth(usual: School, large: School, size: Size) -> Iterator[Measurement]:
     """Yield the lines for the work on a single record in the large school."""
-    line = partial(_line, size, ours=large, reference=usual, reference_name="usual school")
+    line = partial(_line, size, ours=large, beside=("usual school", usual))
     for feature in (*calls.ONE_RECORD, *commands.ONE_RECORD):
-        yield line(feature, "processor time in the large school", _WITH_NODE, GROWTH_GOAL)
+        program = "Workspace." if feature.interface is Interface.API else "pledger "
+        yield line(feature, f"`{program}{feature.covers[0]}`", GROWTH_GOAL)
+    yield line(FIRST_PAGE, FIRST_PAGE.name, FIRST_PAGE_GOAL)
 
 
 def _line(
-    size: Size,
-    feature: Feature,
-    what: str,
-    figure_s: Callable[[Wait], float],
-    goal: float | None,
-    *,
-    ours: School,
-    reference: School,
-    reference_name: str,
+    size: Size, feature: Feature, name: str, goal: float | None, *, ours: School, beside: tuple[str, School]
 ) -> Measurement:
     is_call = feature.interface is Interface.API
-    uses = 1 if figure_s is _CLOCK or not is_call else CALLS[size]
+    uses = CALLS[size] if is_call else 1
 
     def round_ms(school: School) -> float:
-        return 1000 * statistics.mean(figure_s(feature.use(school)) for _ in range(uses))
+        return 1000 * statistics.mean(feature.use(school).processor_s for _ in range(uses))
 
     return Measurement(
-        name=f"`{'Workspace.' if is_call else 'pledger '}{feature.covers[0]}`: {what}",
+        name=f"{name}: processor time in the large school",
         unit="ms",
         ours=partial(round_ms, ours),
-        reference=partial(round_ms, reference),
-        reference_name=reference_name,
+        reference=partial(round_ms, beside[1]),
+        reference_name=beside[0],
         goal=goal,
         at_least=False,
         rounds=ROUNDS if size == "full" else 1,

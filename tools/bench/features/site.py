@@ -1,7 +1,4 @@
-"""A ledger with its node and a clerk, made and used only as users can, so that any release can run it.
-
-The node listens behind a relay, as it would behind a web server. The relay can also make the line slow.
-"""
+"""A ledger with its node and a clerk, made and used only as users can, so that any release can run it."""
 
 import json
 import os
@@ -27,7 +24,6 @@ from tools.bench.features.waits import Failed, Wait
 from tools.bench.measuring import children_s, processor_s, tree_s
 from tools.bench.revisions import Side
 from tools.bench.scrubs import put_off_scrubs
-from tools.bench.slow_line import slow_lines
 
 PROGRAM = Path(__file__).with_name("program.py")
 TITLE = "Elmfield"
@@ -41,15 +37,13 @@ class Site:
     def __init__(self, side: Side, folder: Path, record_schema: str, stack: ExitStack) -> None:
         """Found the ledger with the code of ``side``. All processes end with ``stack``."""
         self.folder = folder
-        self.round_trip_s = 0.0
         self.stack = stack
         self._numbers = count()
         self._environment = _environment(side, folder)
         (folder / "backups").mkdir(parents=True)
         (folder / "notice.txt").write_text("What the school records, and why.")
         [port] = free_ports(1)
-        [relay] = stack.enter_context(slow_lines([port], lambda: self.round_trip_s / 2))
-        self.url = f"http://127.0.0.1:{relay}"
+        self.url = f"http://127.0.0.1:{port}"
         self.invitation: str = self.ask(
             f"init --agency district --agency-title District --school elm --school-title {TITLE} "
             f"--record-schema {record_schema} --url {self.url} --listen 127.0.0.1:{port}"
@@ -58,8 +52,7 @@ class Site:
         self._node_pid, _ = self.serve("node run", "is served")
         self._program = self._start([str(PROGRAM)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         assert Path(self.evaluate("pledger.__file__")).is_relative_to(side.tree)
-        if self.evaluate("hasattr(school, 'set_backup_folder')"):  # 0.7.0 lacks it
-            self.evaluate("school.set_backup_folder('backups')")
+        self.evaluate("school.set_backup_folder('backups')")
 
     @cached_property
     def desk(self) -> Desk:

@@ -35,6 +35,8 @@ from pledger.workspace.sync.session import Session
 ROUND_S = 5.0
 """Seconds after which a round asks about no further pupil. Each round rewrites the entries that it adds to,
 so shorter rounds would make the whole slower."""
+WATCHED_ROUND_S = 1.5
+"""The same for a round whose end somebody awaits, while further rounds can follow in the background."""
 _MINUTE_MS = 60_000
 
 
@@ -88,25 +90,26 @@ class _Round:
         session.settle(changes_to_catch_up(accepted, session.settled))
 
 
-def recover_records(session: Session) -> LedgerError | None:
+def recover_records(session: Session, *, is_watched: bool = False) -> LedgerError | None:
     """Fetch missing records for about `ROUND_S` seconds; return the error that ended the round early.
 
     Sends no request if nothing is missing. What has arrived before an error is stored.
     """
     _queue_shown_again(session)
-    error = _fetch_round(session) if MISSING.read(session.store).waiting else None
+    round_s = min(ROUND_S, WATCHED_ROUND_S) if is_watched else ROUND_S
+    error = _fetch_round(session, round_s) if MISSING.read(session.store).waiting else None
     missing = MISSING.read(session.store)
     is_complete = not (missing.waiting or missing.failed or missing.hidden)
     session.outbox.scans.release_early(are_records_complete=is_complete)
     return error
 
 
-def _fetch_round(session: Session) -> LedgerError | None:
+def _fetch_round(session: Session, round_s: float) -> LedgerError | None:
     fetched = _Round(session=session)
     error = None
     try:
         compare_with_node(session)
-        _fetch_queued(fetched)
+        _fetch_queued(fetched, round_s)
     except (Unreachable, ProblemAnswer, Malformed, VerificationError) as caught:
         error = caught
     fetched.store()
@@ -138,13 +141,13 @@ def _queue_shown_again(session: Session) -> None:
         MISSING.write(session.store, replace(missing, queued=missing.queued | pupils, hidden=still_hidden))
 
 
-def _fetch_queued(fetched: _Round) -> None:
+def _fetch_queued(fetched: _Round, round_s: float) -> None:
     """Fetch the pupils who attend the school first, and class by class, because a class shares entries.
 
     Within a class they go by pseudonym, because the order of the class register would name them.
     """
     session = fetched.session
-    end_s = time.monotonic() + ROUND_S
+    end_s = time.monotonic() + round_s
     pupils = session.register.pupils.values()
     classes = {pupil.pseudonym: (not pupil.is_here, pupil.class_name) for pupil in pupils}
     queued = sorted(MISSING.read(session.store).queued)

@@ -14,7 +14,7 @@ from typing import Any, Literal
 
 lazy import xlsxwriter
 
-from ledger.records.record import Record
+from ledger.records.record import SALT_BYTES, Record
 from ledger.records.state import Use
 from ledger.schema.record_types import Kind, has_classes
 from pledger.column_mapping.downloads import FIRST_COLUMNS, RECORD_ID, header_of, title_of_kind
@@ -83,12 +83,18 @@ def _table_of(held: Sequence[Held], view: WorkspaceView) -> list[list[Cell]]:
     columns = [name for name in FIRST_COLUMNS if name != "class" or has_classes(view.record_schema.kinds)]
     headers = map(header_of, (*columns, *fields, RECORD_ID))
     rows: list[list[Cell]] = [[in_language(header, current()) for header in headers]]
-    for pupil, record in held:
-        cells = pupil.local_id, pupil.name, _class_at(view, pupil, record), titles[record.kind]
-        first = dict(zip(FIRST_COLUMNS, cells, strict=True))
-        kind = view.record_schema.kinds[record.kind]
-        values = (_cell_of(name, record.fields, kind) for name in fields)
-        rows.append([*(first[name] for name in columns), *values, record.hash.hex()])
+    firsts = dict[object, list[Cell]]()
+    values = dict[bytes, list[Cell]]()
+    for pupil, record in held:  # a pupil's marks of a term begin alike, and a class's marks repeat
+        when = record.period, str(record.fields.get("date")), str(record.fields.get("term"))
+        if (whose := (pupil.pseudonym, record.pseudonym, record.kind, when)) not in firsts:
+            cells = pupil.local_id, pupil.name, _class_at(view, pupil, record), titles[record.kind]
+            first = dict(zip(FIRST_COLUMNS, cells, strict=True))
+            firsts[whose] = [first[name] for name in columns]
+        if (what := record.shown_part[:-SALT_BYTES]) not in values:
+            kind = view.record_schema.kinds[record.kind]
+            values[what] = [_cell_of(name, record.fields, kind) for name in fields]
+        rows.append([*firsts[whose], *values[what], record.hash.hex()])
     return rows
 
 
@@ -151,18 +157,18 @@ def format_xlsx(tables: Mapping[str, Sequence[Sequence[Cell]]]) -> bytes:
             sheet = workbook.add_worksheet(translated(TOPICS[topic]))
             sheet.freeze_panes(1, 0)
             for place, cells in enumerate(zip(*rows, strict=True)):
-                sheet.set_column(
-                    place, place, min(max(len(str(cell)) for cell in cells) + 2, _COLUMN_CHARS_MAX)
-                )
-                for number, cell in enumerate(cells):
-                    _write(sheet, number, place, cell, as_text if number else as_header)
+                width = max(map(len, map(str, set(cells))))
+                sheet.set_column(place, place, min(width + 2, _COLUMN_CHARS_MAX))
+                sheet.write_string(0, place, cells[0], as_header)
+                _write_column(sheet, place, cells[1:], as_text)
     return stream.getvalue()
 
 
-def _write(sheet: Any, row: int, column: int, cell: Cell, style: Any) -> None:
-    """Write a number, or a text that never becomes a formula. Rows and columns count from 0."""
-    if isinstance(cell, int):
-        sheet.write_number(row, column, cell)
-    elif cell:
-        is_like_xml = cell.endswith("</r>")  # the library would write such a text unescaped
-        sheet.write_string(row, column, f"{cell} " if is_like_xml else cell, style)
+def _write_column(sheet: Any, column: int, cells: Sequence[Cell], style: Any) -> None:
+    """Write numbers, and texts that never become formulas, below a column's header."""
+    for row, cell in enumerate(cells, start=1):
+        if isinstance(cell, int):
+            sheet.write_number(row, column, cell)
+        elif cell:
+            is_like_xml = cell.endswith("</r>")  # the library would write such a text unescaped
+            sheet.write_string(row, column, f"{cell} " if is_like_xml else cell, style)

@@ -1,13 +1,16 @@
 """A list that a check has accepted is not judged again, unless its verdict may have changed."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from unittest import mock
 
 import pytest
 
+from ledger.errors import StoreError
 from ledger.records.record import Basis, Record
 from node.records.intake import admission, portfolio_limit
 from node.records.store import checked_results
+from node.records.store.bodies import StoredEntry
 from pledger.protocol.messages import parse_problem
 from tests.support.agencies import mark, records_of
 from tests.support.memory_ledger import HOUR, record
@@ -139,3 +142,39 @@ def test_the_oldest_verdicts_make_room(
     judge.reset_mock()
     school.enter(*LIST, number=10)
     assert {call.args[1].pseudonym for call in judge.call_args_list} == {ART.pseudonym}
+
+
+def withdrawal(old: Record, reason: str = "entered_in_error", number: int = 90) -> Record:
+    return record(number=number, supersedes=old.hash, period=old.period, reason_code=reason)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [mark("anna", supersedes=ANNA[2].hash, value="3"), withdrawal(ANNA[2]), withdrawal(ANNA[2], "misfiled")],
+    ids=["corrected", "withdrawn", "misfiled"],
+)
+def test_a_checked_change_is_stored_as_a_judged_one(school: School, judge: mock.Mock, change: Record) -> None:
+    def stored_entry() -> StoredEntry:
+        with mock.patch.object(school.node.stores.bodies, "put", side_effect=StoreError("not now")) as put:
+            school.submit(school.agency.entry([change, ART], number=10))
+        [entry] = put.call_args.args[0]
+        return replace(entry, records=sorted(entry.records))
+
+    judged = stored_entry()
+    check(school, change, ART)
+    judge.reset_mock()
+    assert stored_entry() == judged and judged.summaries and not judge.called
+
+
+def test_a_withdrawal_that_is_checked_but_not_signed_displaces_nothing(
+    school: School, judge: mock.Mock
+) -> None:
+    check(school, withdrawal(ANNA[2]), ART)
+    judge.reset_mock()
+    school.enter(ART, number=10)
+    assert judge.called and refusal(school, mark("anna", number=5)) == "record.identity"
+
+
+def test_a_checked_withdrawal_enters_once(school: School) -> None:
+    check(school, withdrawal(ANNA[2]))
+    assert refusal(school, withdrawal(ANNA[2]), withdrawal(ANNA[2], number=91)) == "record.identity"
