@@ -5,6 +5,7 @@ which the node also destroys records. PROTOCOL, section 7.3, lists the states.
 """
 
 import datetime
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
@@ -109,7 +110,10 @@ class FamilyDecisions:
     def version(self) -> bytes:
         """A hash of all that a request can rest on. It has nothing that is withheld from the family."""
         known = (record for record in self._held.known.values() if record.kind not in ("access", KEY_KIND))
-        seen = sorted([one.hash, self.states.of(one).value] for one in known if self._is_seen(one))
+        by_state = defaultdict[RecordState, list[bytes]](list)
+        for record in filter(self._is_seen, known):
+            by_state[self.states.of(record)].append(record.hash)
+        seen = sorted([state.value, sha256(b"".join(sorted(of))).digest()] for state, of in by_state.items())
         parents = sorted(deciding_slips(self._held, self._today))
         ended = sorted(slip_of(key) for key, _ in self._held.ended_keys())  # each delays an erasure
         standings = [[decision.state, decision.day] for decision in self.all]

@@ -14,6 +14,7 @@ from functools import cached_property
 from typing import Any
 
 from ledger import codec
+from ledger.caches import erasable_cache
 from ledger.crypto import KEY_BYTES, check_signature
 from ledger.days import day_of
 from ledger.entry import check_signature_length
@@ -373,8 +374,14 @@ def second_of(record: Record) -> Envelope | None:
     return None if second is None else _envelope(second)
 
 
+@erasable_cache(maxsize=1024)
+def _stored_envelope(raw: bytes, signature: bytes) -> Envelope:
+    """Return `parse_envelope`. A family's page asks several times about each of up to 700 requests."""
+    return parse_envelope(raw, signature)
+
+
 def _envelope(value: object) -> Envelope:
     match value:
         case {"raw": bytes(raw), "signature": bytes(signature), **rest} if set(rest) <= {"second", "slip"}:
-            return parse_envelope(raw, signature)
+            return _stored_envelope(raw, signature)
     raise Malformed("the request attached to the record is invalid: expected {raw, signature}")

@@ -191,6 +191,8 @@ class _Round:
         Only the ``finished`` informants count. Another may have stopped before the question for the ending.
         One who does not know the newest system key was not asked for all endings either.
         """
+        if self._inquiry.questions[0].agency and len(finished) < AGENCIES_WANTED:
+            return False  # before the answers are joined, which judges all of their leaves again
         log = self._answers.log
         if log is None or not self._inquiry.questions[0].agency:
             return log is not None

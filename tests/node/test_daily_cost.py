@@ -12,8 +12,7 @@ from unittest import mock
 import pytest
 from nacl import bindings
 
-from ledger import crypto
-from node.own_log import sequencer
+from ledger import crypto, entry
 from node.store import log_state
 from node.store.sqlite import SqliteDatabase
 from pledger.protocol.entries import ENTRIES_PATH
@@ -62,7 +61,7 @@ def cost_of_appending(peer: Peer, submissions: list[Submission]) -> Cost:
     async def post_all() -> list[Response]:
         return await asyncio.gather(*map(peer.service.answer, requests))
 
-    sequencer._is_signature.cache_clear()  # an earlier test may have signed the same
+    entry._is_signature.cache_clear()  # an earlier test may have signed the same
     committing = peer.net.loop.create_task(peer.service.submissions.run())
     peer.hops = 0
     with (

@@ -34,7 +34,7 @@ from node.records.erasure.retention import Retention
 from node.records.family.links import Links
 from node.records.family.looks import look_value
 from node.records.family.mark_counts import levels_of, years_of_marks
-from node.records.family.outlook import Outlook, record_marks
+from node.records.family.outlook import NO_MARKS, Outlook, record_marks
 from node.records.family.record_values import RecordValues
 from node.records.family.shares import shares_of
 from node.records.family.slip_values import all_family_keys, key_value
@@ -42,6 +42,7 @@ from node.records.store.access_journal import ACCESS, Visits
 from node.records.store.losses import Losses, loss_value
 from node.records.store.new_slips import is_new_slip
 from node.records.store.record_stores import RecordStores
+from node.scheduler import RECORDS_PER_STEP, Steps, listed
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,11 +139,10 @@ class FamilyView:
         secret: Set[str],
         hour: int,
         visits: Visits,
-    ) -> dict[str, Any]:
+    ) -> Steps[dict[str, Any]]:
         """Build the data for the family's page: the child's records, keys, shares, and who has read them.
 
-        ``secret`` has the hashes of the consents whose recipient the holder may not know. ``records`` is an
-        iterator, so that the caller can build it in steps.
+        ``secret`` has the hashes of the consents whose recipient the holder may not know.
         """
         portfolio = states.portfolio
         held = portfolio_records(portfolio)
@@ -153,6 +153,9 @@ class FamilyView:
         outlook = self.outlook(key, hour)
         decisions = outlook.decisions(states)
         marks = record_marks(decisions)
+        yield
+        about_decisions = outlook.value_of(decisions)
+        yield
         years = self.links.mark_counts(key.pseudonym, states).year_values(years_of_marks(records))
         versions = self.retention.versions(day_number(today))
         values = RecordValues(
@@ -161,6 +164,16 @@ class FamilyView:
         shares = list(shares_of(states, key, self.losses, day_number(today)))
         known_givers = {share["record"].hex(): share["by"] for share in shares}
         givers = {consent: known_givers.get(consent, "family") for consent in secret}
+        described = (
+            {
+                **values.value_of(record),
+                **marks.get(record.hash, NO_MARKS),
+                "may_undo": int(record.request is not None and may_take_back(record, key, held)),
+                "was_seen": int(values.is_logged_before(record, visits.earlier_log_end)),
+                **(without_recipient(record) if secret and record.hash.hex() in secret else {}),
+            }
+            for record in records
+        )
         return {
             "agency": asked.agency,
             "today": today.isoformat(),
@@ -168,17 +181,8 @@ class FamilyView:
             "pupil": _pupil_value(portfolio),
             "key": key_value(key, held, today),
             "keys": [key_value(family_key, held, today) for family_key in all_family_keys(portfolio)],
-            "records": (
-                values.value_of(record)
-                | marks[record.hash]
-                | {
-                    "may_undo": int(record.request is not None and may_take_back(record, key, held)),
-                    "was_seen": int(values.is_logged_before(record, visits.earlier_log_end)),
-                }
-                | (without_recipient(record) if record.hash.hex() in secret else {})
-                for record in records
-            ),
-            **outlook.value_of(decisions),
+            "records": (yield from listed(described, RECORDS_PER_STEP)),
+            **about_decisions,
             "looks": [
                 look_value(
                     Organisations(self.sequencer, self.stores),
