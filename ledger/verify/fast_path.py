@@ -201,8 +201,7 @@ def extend_plain(state: ChainState, plain_leaves: PlainLeaves) -> ChainState | N
     if not all(_may_write(state, *writer) for writer in plain_leaves.writers):
         return None
     tree = state.tree.copy()
-    for hash_ in split(plain_leaves.hashes):
-        tree.append(hash_)
+    tree.extend(split(plain_leaves.hashes))
     return replace(state, tree=tree, head=plain_leaves.hashes[-HASH_BYTES:], hour=plain_leaves.hours[1])
 
 

@@ -35,6 +35,8 @@ from pledger.base.version import VERSION
 
 CHUNK = 32
 """Signatures that a thread checks at a time. They take 2 ms, far more than passing them to the thread."""
+PROCESS_BUNDLES = 4
+"""Bundles in a task for a process. Passing a task and its result takes as long as seven signatures."""
 POLL_S = 1
 """Seconds between two checks of the connection to a cluster, while a result is awaited."""
 
@@ -79,7 +81,7 @@ def judging_ahead(warn: Callable[[str], None]) -> Iterator[JudgeAhead]:
         yield judge_later
         return
     with _process_pool() as pool:
-        yield judging_by(pool, warn)
+        yield judging_by(pool, warn, PROCESS_BUNDLES)
 
 
 def judging_by(

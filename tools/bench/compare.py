@@ -9,7 +9,7 @@ import argparse
 import json
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
@@ -21,7 +21,7 @@ from tests import clock
 from tests.support.agencies import REPOSITORY
 from tools.bench import report, starting
 from tools.bench.__main__ import PARTS
-from tools.bench.measuring import Measurement, Size, compile_packages, scratch_folder
+from tools.bench.measuring import ROUNDS, Measurement, Size, compile_packages, scratch_folder
 from tools.bench.revisions import TODAY, Side, check_out
 from tools.bench.scrubs import without_scrubs
 
@@ -39,6 +39,9 @@ class Line:
     """How the name of the line begins in the benchmarks, today and in earlier revisions."""
     sizes: dict[str, object]
     """Values for the part's constants. They keep the whole comparison below five minutes."""
+    goal: float | None = None
+    """The most for the ratio to the earlier revision."""
+    rounds: int = ROUNDS
 
 
 LINES = (
@@ -136,14 +139,22 @@ def _main_lines(earlier: Side, scratch: Path, size: Size) -> Iterator[Measuremen
         reference_name=earlier.name,
         warm_up=True,
     )
-    for line in LINES:
-        with _workers(earlier, line.part, line.sizes, scratch, size) as (old, new):
+    yield from beside(earlier, LINES, scratch, size)
+
+
+def beside(earlier: Side, lines: Iterable[Line], scratch: Path, size: Size) -> Iterator[Measurement]:
+    """Yield some lines, each with the earlier revision as its reference."""
+    for number, line in enumerate(lines):
+        with _workers(earlier, line.part, line.sizes, scratch / f"line-{number}", size) as (old, new):
             yield Measurement(
                 name=line.name,
                 unit=line.unit,
                 reference=old.find(line.beginnings).ours,
                 ours=new.find(line.beginnings).ours,
                 reference_name=earlier.name,
+                goal=line.goal,
+                at_least=False,
+                rounds=line.rounds,
             )
 
 

@@ -13,6 +13,7 @@ import importlib
 import json
 import sys
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
 
@@ -21,7 +22,9 @@ def main(part: str, sizes: dict[str, object], scratch: str, size: str) -> None:
     top = "tools" if Path("tools/bench").is_dir() else "tests"  # where 0.1.0 has its benchmarks
     module = importlib.import_module(f"{top}.bench.{part}")
     for name in sizes.keys() & vars(module).keys():
-        getattr(module, name)["full"] = sizes[name]
+        by_size = getattr(module, name)
+        value = sizes[name]
+        by_size["full"] = replace(by_size["full"], **value) if isinstance(value, dict) else value
     input()
     module.prepare(Path(scratch), size)
     _answer(None)

@@ -303,6 +303,17 @@ def test_a_compact_range_resumes_where_it_stopped(size: int, more: int) -> None:
     assert (tree.size, tree.root()) == (size, root)
 
 
+@pytest.mark.parametrize("size", [0, 1, 4, 255, 256, 512])
+@pytest.mark.parametrize("more", [0, 1, 3, 4, 64])
+def test_leaves_that_are_added_together_give_the_same_tree(size: int, more: int) -> None:
+    tree = CompactRange()
+    tree.extend(BIG[:size])
+    tree.extend(BIG[size : size + more])
+    assert (tree.size, tree.root()) == (size + more, root_of(BIG[: size + more]))
+    with pytest.raises(Malformed):
+        tree.extend([bytes(31)])
+
+
 @pytest.mark.parametrize(
     ("size", "hashes"),
     [

@@ -1,7 +1,8 @@
 """Measures the aims, and times all features: ``python -m tools.bench.features [--seed N] [--quick]``.
 
-It needs etcd, npm, and a clone with its history. A whole run at full size writes the aims and the worst
-features into docs/reference/PERFORMANCE.md. If a feature fails, the others still run, and the exit code is 1.
+It needs etcd, nginx, PostgreSQL, and a clone with its history. A whole run at full size writes the aims and
+the worst features into docs/reference/PERFORMANCE.md. If a feature fails, the others still run, and the exit
+code is 1.
 """
 
 import argparse
@@ -11,11 +12,12 @@ import time
 import traceback
 from collections.abc import Sequence
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from pathlib import Path
 
 from tests import clock
 from tests.releases.history import COMMITS
-from tools.bench import report
+from tools.bench import compare, report
 from tools.bench.features import aims, table
 from tools.bench.features.catalogue import FEATURES
 from tools.bench.features.feature import ROUNDS_MAX, Feature, Timing, time_feature
@@ -75,14 +77,16 @@ def _measure_beside_peers(folder: Path, size: Size) -> list[Result]:
 
 
 def _measure_beside_release(scratch: Path, seed: int, size: Size) -> list[Result]:
-    release = check_out(COMMITS[aims.RELEASE], scratch)
+    release = replace(check_out(COMMITS[aims.RELEASE], scratch), name=aims.RELEASE)
     compile_packages(release.tree)
     with ExitStack() as stack:
         today, earlier = (
             School(side, scratch / side.name, Roll(PUPILS[size][-1], seed), stack)
             for side in (TODAY, release)
         )
-        return report.measure_aloud(aims.beside_release(today, earlier, size), size)
+        results = report.measure_aloud(aims.beside_release(today, earlier, size), size)
+    with closing(compare.beside(release, aims.OF_FAMILIES, scratch, size)) as works:
+        return results + report.measure_aloud(works, size)
 
 
 def _time_all(

@@ -1,9 +1,10 @@
-"""Measures the aims: for the waits of a large school beside release 0.8.0, and for growth with the school."""
+"""Measures the aims: beside release 0.8.0, and for the growth with a school."""
 
 import statistics
 from collections.abc import Iterator
 from functools import partial
 
+from tools.bench.compare import Line
 from tools.bench.features import calls, commands
 from tools.bench.features.catalogue import FEATURES
 from tools.bench.features.feature import Feature, Interface
@@ -20,6 +21,23 @@ CALLS: dict[Size, int] = {"quick": 1, "full": 6}
 """Calls of the Python API in a round. A single call has too little processor time to compare."""
 _OF_OFFICE = {feature.name: feature for feature in FEATURES if feature.interface is Interface.OFFICE}
 FIRST_PAGE = _OF_OFFICE["the first page after a program's mark"]
+_SMALL_REGION: dict[str, object] = {
+    "SIZES": {"few_schools": 4, "schools": 4, "parents": 200, "slips": 40, "entries": 100}
+}
+
+
+def _of_families(part: str, name: str, unit: str, goal: float, rounds: int = ROUNDS) -> Line:
+    sizes = _SMALL_REGION if part == "region" else {}
+    return Line(name=name, unit=unit, part=part, beginnings=(name,), sizes=sizes, goal=goal, rounds=rounds)
+
+
+OF_FAMILIES = (
+    _of_families("region", "a parent's visit", "ms", 0.85),
+    _of_families("region", "the first visit after a grant", "ms", 0.65, rounds=15),
+    _of_families("flooding", "in a flood, longest hold of the thread by a slip", "s", 0.5, rounds=1),
+    _of_families("saved_file", "processor time of `pledger verify` for a family's saved file", "s", 0.5),
+)
+"""Lines of `tools.bench`, with their goals as multiples of the figures of `RELEASE`."""
 
 
 def beside_release(today: School, earlier: School, size: Size) -> Iterator[Measurement]:

@@ -7,6 +7,7 @@ from unittest import mock
 import pytest
 
 from ledger.errors import StoreError
+from ledger.origin import Place
 from ledger.records.record import Basis, Record
 from node.records.intake import admission, portfolio_limit
 from node.records.store import checked_results
@@ -102,6 +103,24 @@ def test_a_verdict_is_no_right_for_another_key(school: School) -> None:
 def test_a_verdict_ends_with_its_day(school: School) -> None:
     check(school, ART)
     assert refusal(school, ART, hour=HOUR + 24 * 365 * 30) == "record.period"
+
+
+def test_a_verdict_ends_with_the_summaries(school: School, judge: mock.Mock) -> None:
+    """A vote, a theft and a late entry all forget the summaries."""
+    check(school, ART)
+    school.take(school.agency.revoke("colleague", Place(1, 0)))
+    judge.reset_mock()
+    school.enter(ART, number=10)
+    assert judge.called
+
+
+def test_only_results_keep_their_verdicts(school: School, judge: mock.Mock) -> None:
+    """A summary names an enrolment by its hash, which a check does not know."""
+    next_year = record("enrolment", class_level=8, entry_type="next_year", date="2026-09-01")
+    check(school, next_year)
+    judge.reset_mock()
+    school.enter(next_year, number=10)
+    assert judge.called
 
 
 def test_a_family_may_decline_between_the_check_and_the_signature(school: School) -> None:

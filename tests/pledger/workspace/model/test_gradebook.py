@@ -4,7 +4,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from datetime import date
 
+import hypothesis
 import pytest
+from hypothesis import strategies as st
 
 from ledger.records.record import Record
 from pledger.workspace.model.gradebook import (
@@ -228,3 +230,49 @@ def test_subjects_stand_as_the_lists_of_most_classes_have_them() -> None:
     book = Gradebook(pupils=pupils, marks=given(known), year=YEAR)
     assert book.subjects == ["russian", "algebra"]
     assert [school_class.name for school_class in book.classes] == ["7а", "8а", "10а"]
+
+
+SCHOOL = [
+    *(in_class(name, "7а") for name in ("anna", "boris")),
+    *(in_class(name, "7б") for name in ("vera", "gleb")),
+    pupil("dina", {"school": "school-1", "class": "7б", "level": "7", "since": "2026-12-01"}),
+]
+SOME_MARKS = st.lists(
+    st.builds(
+        GivenMark,
+        st.sampled_from([one.pseudonym for one in SCHOOL]),
+        st.sampled_from(["art", "algebra", "physics"]),
+        st.sampled_from(["q1", "q2", "h1", "year"]),
+    ),
+    unique=True,
+)
+
+
+def tables_of(book: Gradebook) -> list[object]:
+    tables = [book.of_class(name, end) for name in book.classes for end in book.term_ends()]
+    return [book.classes, book.subjects, book.term_ends(), *tables]
+
+
+@hypothesis.given(SOME_MARKS, SOME_MARKS, st.integers(0, 5), st.booleans(), st.sampled_from([4, 5]))
+def test_a_book_that_takes_over_from_an_earlier_one_shows_what_a_new_book_shows(
+    first: list[GivenMark], added: list[GivenMark], withdrawn: int, is_move_late: bool, pupils: int
+) -> None:
+    earlier = Gradebook(pupils=SCHOOL, marks=first, year=YEAR)
+    tables_of(earlier)
+    later = [*dict.fromkeys(first[withdrawn:] + added[:1])]
+    new, reusing = (
+        Gradebook(pupils=SCHOOL[:pupils], marks=later, year=YEAR, is_after_marks=lambda *_: is_move_late)
+        for _ in range(2)
+    )
+    reusing.take_over(earlier)
+    assert tables_of(reusing) == tables_of(new)
+
+
+def test_a_new_mark_leaves_the_tables_of_other_classes_as_they_are() -> None:
+    known = given(marks("anna vera gleb", "art", "q1"))
+    earlier = Gradebook(pupils=SCHOOL, marks=known, year=YEAR)
+    later = Gradebook(pupils=SCHOOL, marks=known + given(marks("boris", "art", "q1")), year=YEAR)
+    before = [earlier.of_term(name, "q1") for name in earlier.classes]
+    later.take_over(earlier)
+    after = [later.of_term(name, "q1") for name in later.classes]
+    assert [old is new for old, new in zip(before, after, strict=True)] == [False, True]
