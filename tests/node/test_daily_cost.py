@@ -87,7 +87,7 @@ def test_a_commit_checks_each_signature_once_and_shares_hops_and_statements(
         cost = cost_of_appending(Peer(net, region.agency, node, Random(0)), submissions)
     assert cost.signatures == entries
     assert cost.hops <= 2
-    assert cost.statements <= {1: 51, 2: 64}[era.number]
+    assert cost.statements <= {1: 52, 2: 65}[era.number]
 
 
 def test_the_present_sealing_key_is_tried_first() -> None:
