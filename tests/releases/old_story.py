@@ -11,6 +11,7 @@ import datetime
 import json
 import sys
 import time
+from contextlib import nullcontext
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
@@ -45,7 +46,7 @@ def main(folder, district, sport, *stores):
 
 def propose(people):
     """Let each family propose a prize, if the release takes proposals; return their slips by pupil."""
-    if not find_spec("tests.support.proposals"):
+    if not (find_spec("tests.support.proposals") and find_spec("pledger.workspace.sync.desk")):
         return {}
     proposals = import_module("tests.support.proposals")
     with story._clerk() as clerk:
@@ -74,4 +75,5 @@ def write_to_colleague(people, invitation):
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]), *sys.argv[2:])
+    with getattr(story, "empty_backup_folder", nullcontext)():  # from 0.8.0 on, an enrolment needs one
+        main(Path(sys.argv[1]), *sys.argv[2:])
