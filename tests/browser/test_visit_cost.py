@@ -1,4 +1,4 @@
-"""Budgets for a visit with 500 records. ``tools.bench.family_visit`` has measured those of release 0.7.0."""
+"""Budgets for a visit with 500 records. They are what a visit cost in release 0.7.0."""
 
 from pathlib import Path
 
