@@ -4,11 +4,13 @@ import re
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from pledger.protocol.signed_request import ErasedGroup, ask_erased
 from pledger.workspace.store.from_node.hidden import HIDDEN
+from pledger.workspace.store.index import RecordIndex
 from pledger.workspace.view.gaps import MARKS, Reason, find_gaps
 from pledger.workspace.view.workspace_view import WorkspaceView
 from tests.support.agencies import Nodes
@@ -101,6 +103,17 @@ def test_only_readers_of_the_kind_learn_of_a_familys_request(clerk: Clerk) -> No
         assert why_empty(reader, SPORT, year="2020/2021") == [Reason.NONE_RECORDED]
     assert why_empty(teacher, SPORT) == [Reason.NO_RIGHTS]
     assert erased_for(teacher, clerk) == []
+
+
+def test_one_familys_request_does_not_make_a_list_read_the_other_pupils(clerk: Clerk) -> None:
+    erase_sport(clerk)
+    meet(clerk)
+    view = WorkspaceView(clerk.workspace, clerk.store)
+    pupils = view.register.pupils
+    with patch.object(RecordIndex, "records", autospec=True, side_effect=RecordIndex.records) as reading:
+        gaps = find_gaps(view, pupils.values(), SPORT, YEAR)
+    assert [gap.reason for gap in gaps] == [Reason.FAMILY_REQUEST]
+    assert {name for call in reading.call_args_list for name in call.args[1]} == {pupils[WINNER].pseudonym}
 
 
 def test_the_reason_outlasts_the_destruction_and_stays_at_the_school(
