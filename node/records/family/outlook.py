@@ -23,7 +23,7 @@ from node.records.family.mark_counts import keeps_marks_out, years_of_marks
 from node.records.store.losses import Losses
 from node.records.store.record_stores import RecordStores
 
-NO_MARKS = frozendict(is_settled=0, answered_on="", destroyed_on="", is_suspended=0)
+UNDECIDED = frozendict(is_settled=0, answered_on="", destroyed_on="", is_suspended=0)
 """The `record_marks` of a record that no decision is about."""
 
 
@@ -110,7 +110,7 @@ def record_marks(decisions: FamilyDecisions) -> defaultdict[bytes, dict[str, Any
 
     Pages of release 0.7.0 read the members other than ``erasure``.
     """
-    marks = defaultdict[bytes, dict[str, Any]](lambda: dict(NO_MARKS))
+    marks = defaultdict[bytes, dict[str, Any]](lambda: dict(UNDECIDED))
     for name, standing in decisions.hidden.items():
         marks[name] |= {"erasure": standing._asdict(), "destroyed_on": standing.day}
     for one in decisions.all:

@@ -34,7 +34,7 @@ from node.records.erasure.retention import Retention
 from node.records.family.links import Links
 from node.records.family.looks import look_value
 from node.records.family.mark_counts import levels_of, years_of_marks
-from node.records.family.outlook import NO_MARKS, Outlook, record_marks
+from node.records.family.outlook import UNDECIDED, Outlook, record_marks
 from node.records.family.record_values import RecordValues
 from node.records.family.shares import shares_of
 from node.records.family.slip_values import all_family_keys, key_value
@@ -167,7 +167,7 @@ class FamilyView:
         described = (
             {
                 **values.value_of(record),
-                **marks.get(record.hash, NO_MARKS),
+                **marks.get(record.hash, UNDECIDED),
                 "may_undo": int(record.request is not None and may_take_back(record, key, held)),
                 "was_seen": int(values.is_logged_before(record, visits.earlier_log_end)),
                 **(without_recipient(record) if secret and record.hash.hex() in secret else {}),

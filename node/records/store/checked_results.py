@@ -16,7 +16,7 @@ RESULTS_MAX = 25_000
 """Most results whose verdicts are kept, in at most 20 MB. The oldest go first."""
 
 
-class Fact(NamedTuple):
+class Indexing(NamedTuple):
     """How an accepted result is indexed."""
 
     tag: bytes | None
@@ -26,7 +26,7 @@ class Fact(NamedTuple):
 
 
 class _Verdict(NamedTuple):
-    facts: dict[bytes, Fact]
+    facts: dict[bytes, Indexing]
     """By `CheckedResults._content_tag`."""
     summary: bytes | None
 
@@ -40,7 +40,11 @@ class CheckedResults:
         self._count = 0
 
     def keep(
-        self, pupil_tag: bytes, basis: bytes, results: Iterable[tuple[Record, Fact]], summary: bytes | None
+        self,
+        pupil_tag: bytes,
+        basis: bytes,
+        results: Iterable[tuple[Record, Indexing]],
+        summary: bytes | None,
     ) -> None:
         """Remember a pupil's accepted results in place of earlier ones. Each must be valid alone.
 
@@ -66,7 +70,7 @@ class CheckedResults:
 
     def find(
         self, pupil_tag: bytes, basis: bytes, records: Sequence[Record]
-    ) -> tuple[list[Fact], bytes | None] | None:
+    ) -> tuple[list[Indexing], bytes | None] | None:
         """Return the facts of a pupil's records, and the summary to store; None if no verdict covers them."""
         if (verdict := self._of_pupil.get(pupil_tag)) is None:
             return None
