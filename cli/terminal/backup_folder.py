@@ -52,13 +52,13 @@ def ask_if_names_are_unsaved(session: Session) -> None:
         output.is_attended()
         and not any(options.get(name) for name in ("yes", "dry_run", "backup_folder"))
         and has_own_pupils(session.workspace.settings, session.register)
-        and not has_second_place(session.store, session.now().date())
+        and not has_second_place(session.workspace, session.store, session.now().date())
     ):
         _ask(session, say("Backup folder (Enter to choose it later)"), is_required=False)
 
 
 def _may_enrol(session: Session) -> bool:
-    return may_enrol(session.workspace.settings, session.store, session.register, session.now().date())
+    return may_enrol(session.workspace, session.store, session.register, session.now().date())
 
 
 def _ask(session: Session, question: str, *, is_required: bool) -> None:

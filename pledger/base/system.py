@@ -351,11 +351,16 @@ def check_disk_answers(folder: Path) -> None:
         child.wait(DISK_ANSWER_S)
     except subprocess.TimeoutExpired:
         child.kill()  # without a wait, because some disks delay even this
-        raise StoreError(
-            "{path} has not answered for {seconds} seconds: check its disk, and the network to it",
-            path=folder,
-            seconds=DISK_ANSWER_S,
-        ) from None
+        raise silent_disk_error(folder, DISK_ANSWER_S) from None
+
+
+def silent_disk_error(folder: Path, seconds: int) -> StoreError:
+    """Return the error for a folder whose disk hangs."""
+    return StoreError(
+        "{path} has not answered for {seconds} seconds: check its disk, and the network to it",
+        path=folder,
+        seconds=seconds,
+    )
 
 
 def unmounted_above(path: Path) -> Path | None:

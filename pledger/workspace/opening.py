@@ -17,8 +17,9 @@ from pledger.workspace.backup.save import count_unsaved_names
 from pledger.workspace.store.database import kept_open
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import LOCK_TIMEOUT_S, WorkspaceFolder
-from pledger.workspace.store.local.backup_folder import backup_folder
+from pledger.workspace.store.local.backup_folder import RENEWAL
 from pledger.workspace.store.unread_news import UNREAD, unread_news
+from pledger.workspace.sync.colleagues.second_place import is_second_place
 from pledger.workspace.sync.session import Screen, Session, kept_connected, session_of
 from pledger.workspace.view.workspace_view import WorkspaceView
 
@@ -56,7 +57,7 @@ def hold_session(
                 # A fault of the workspace's own disk must not hide the result of the work.
                 with contextlib.suppress(StoreError):
                     renew_backup(session)
-                    if len(session.register.pupils) > pupils_before and not backup_folder(session.store):
+                    if len(session.register.pupils) > pupils_before:
                         _tell_of_unsaved_names(session)
 
 
@@ -68,6 +69,9 @@ def _tell_unread_news(session: Session, screen: Screen, deferred: Set[NewsCode])
 
 
 def _tell_of_unsaved_names(session: Session) -> None:
+    state = RENEWAL.read(session.store)
+    if state.problem or is_second_place(session.workspace, state):  # the backup has told its own news
+        return
     view = WorkspaceView(session.workspace, session.store)
     if count := count_unsaved_names(view, None, session.now().date()):
         session.screen.tell(News(code="backup.lacking", count=count))

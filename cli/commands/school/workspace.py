@@ -3,6 +3,7 @@
 The other commands of the group are in the modules that `cli.main.SUBCOMMANDS` names.
 """
 
+from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
@@ -12,7 +13,8 @@ from cli.commands.school.lost_key import report_loss
 from cli.terminal import output
 from cli.terminal.options import (
     EXISTING_FILE,
-    FOLDER,
+    FOLDER_ON_DRIVE,
+    PathOnDrive,
     check_mode,
     command,
     group,
@@ -27,9 +29,9 @@ from cli.terminal.prompts import (
     warn_of_cloud,
     with_session,
 )
-from pledger.errors import Usage
+from pledger.errors import NoBackupFolder, Usage
 from pledger.i18n import say
-from pledger.workspace.backup.renewal import choose_backup_folder
+from pledger.workspace.backup.renewal import ask_for_check, choose_backup_folder
 from pledger.workspace.backup.restore import Restorer
 from pledger.workspace.backup.save import make_backup
 from pledger.workspace.store.folder import (
@@ -41,25 +43,29 @@ from pledger.workspace.sync.session import Session
 
 
 @command("backup-folder", "pledger workspace backup-folder /media/stick", "pledger workspace backup-folder")
-@click.argument("folder", type=FOLDER, required=False)
+@click.argument("folder", type=FOLDER_ON_DRIVE, required=False)
 @home_option
 @passphrase_option
 def backup_folder_command(*, folder: Path | None, home: Path, passphrase_file: Path | None) -> None:
     """Choose, change or show the folder in which a backup of the names and scans is kept up to date.
 
-    The folder should be on another disk, and several workspaces can share it. The backup is encrypted, and
-    is renewed after each change of the register or of a scan. It has no records: after a restore they are
+    The folder must be on another disk, and several workspaces can share it. The backup is encrypted, and is
+    renewed after each change of the register or of a scan. It has no records: after a restore they are
     downloaded from the node.
+
+    The backup is read back once a day, and by this command. A damaged file is written again.
     """
     with open_session(home, passphrase_file, exchanges=False) as session:
         if folder:
             choose_backup_folder(session, folder)
+        else:
+            ask_for_check(session)
         chosen = backup_folder(session.store)
     output.show({"folder": chosen and str(chosen)}, say("Backup folder: {folder}", chosen or "-"))
 
 
 @command("backup", "pledger workspace backup /media/stick")
-@click.argument("folder", type=FOLDER)
+@click.argument("folder", type=FOLDER_ON_DRIVE)
 @with_session
 def backup_command(session: Session, folder: Path) -> None:
     """Back up your key, the register and the signed lists as one encrypted file in a folder.
@@ -67,12 +73,13 @@ def backup_command(session: Session, folder: Path) -> None:
     The agency's node must be reachable. Such backups expire: 15 to 30 days after the node erases a record,
     older backups can restore only the pupils' names.
 
-    If the first enrolment still waits for a backup folder, this folder becomes it.
+    If the first enrolment still waits for a backup folder, a folder on another disk becomes it.
     """
     path = make_backup(session, folder)
-    if not may_enrol(session.workspace.settings, session.store, session.register, session.now().date()):
-        choose_backup_folder(session, folder)
-        output.remark(say("From now on, a backup of the names is kept up to date in {folder}.", folder))
+    if not may_enrol(session.workspace, session.store, session.register, session.now().date()):
+        with suppress(NoBackupFolder):  # the enrolment will ask for a folder on another disk
+            choose_backup_folder(session, folder)
+            output.remark(say("From now on, a backup of the names is kept up to date in {folder}.", folder))
     output.show({"backup": str(path)}, say("The backup is saved: {path}", path))
 
 
@@ -82,7 +89,7 @@ def backup_command(session: Session, folder: Path) -> None:
     "pledger workspace restore --lost",
     "pledger workspace restore --lost --set-aside   (own computer, passphrase forgotten)",
 )
-@click.argument("backup", metavar="[FILE]", required=False, type=click.Path(path_type=Path, exists=True))
+@click.argument("backup", metavar="[FILE]", required=False, type=PathOnDrive(path_type=Path, exists=True))
 @click.option(
     "--node", "url", metavar="URL", default="", help="The node's URL, if it differs from the configured one."
 )

@@ -24,7 +24,7 @@ def question_page(then: str) -> Page:
 def question_before_enrolment(office: Office, then: str) -> Page | None:
     """Return the question if nobody may be enrolled without a backup folder; else None."""
     view = office.view()
-    is_ready = may_enrol(view.workspace.settings, view.store, view.register, office.today)
+    is_ready = may_enrol(view.workspace, view.store, view.register, office.today)
     return None if is_ready else question_page(then)
 
 
@@ -34,7 +34,7 @@ def question_about_unsaved_names(office: Office) -> Page | None:
     if (
         office.kept(Postponed.__name__, Postponed) == Postponed(office.lock_count)
         or not has_own_pupils(view.workspace.settings, view.register)
-        or has_second_place(view.store, office.today)
+        or has_second_place(view.workspace, view.store, office.today)
     ):
         return None
     return question_page("classes")

@@ -1,44 +1,37 @@
 """Keeps a backup of the names and scans up to date in the workspace's backup folder. See ADR 0016.
 
-::
-
-    FOLDER/UNIT-KEY/NUMBER.pledger-backup   key, settings and class register, without the part "records"
-    FOLDER/UNIT-KEY/HASH.scan               a scan, encrypted as in the database
-
 The node has the records, so this backup leaves them out. A renewal therefore needs no node, and its cost does
-not depend on the number of records. It writes the register and the new scans, and deletes the erased scans.
+not depend on the number of records. It writes the register and the new scans.
+
+The backup is what is on the drive (`pledger.workspace.backup.drive_folder`). The drive is touched after a
+change, and once a day to read the backup back. A file that does not open is written again. A scan is deleted
+only if this workspace has held it and has erased it; any other scan may be the only copy.
 
 Each renewal has the next number, and deletes the earlier file only when the new file is on disk. A higher
 number than the workspace knows was written by another workspace with the same key, and is never replaced.
 """
 
 import hashlib
+import io
 import json
-import os
-from collections.abc import Iterator, Mapping, Set
-from dataclasses import replace
+from collections.abc import Iterable, Mapping, Set
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ledger import codec
+from ledger.days import day_number
 from ledger.errors import Conflict, LedgerError, StoreError
 from ledger.sentence import pack
 from pledger.base import system
 from pledger.base.files import (
-    disk_errors,
-    is_folder,
-    make_folder,
     read_file,
-    remove_files,
-    replace_file,
-    sync_folders,
-    write_stream,
 )
 from pledger.errors import DamagedWorkspace, Usage
 from pledger.news import News
-from pledger.workspace.backup.file import PIECE_BYTES, SUFFIX
-from pledger.workspace.backup.save import LASTING, begin_backup, copy_names, owner_of
-from pledger.workspace.store import scans
-from pledger.workspace.store.encrypted import SealedStore
+from pledger.workspace.backup.drive_folder import SCAN_MAGIC, DriveFolder, Listing, names_file, scan_file
+from pledger.workspace.backup.file import PIECE_BYTES
+from pledger.workspace.backup.save import begin_backup, copy_names, owner_of
+from pledger.workspace.store.encrypted import Backup, SealedStore, tables_saved
 from pledger.workspace.store.folder import format_settings, scratch_in
 from pledger.workspace.store.from_node.hidden import destroyed_hashes
 from pledger.workspace.store.from_node.missing import BACKUP, note_names_saved
@@ -46,20 +39,20 @@ from pledger.workspace.store.local.backup_folder import (
     RENEWAL,
     SCAN_FILES,
     RenewalState,
-    backup_folder,
+    check_folder,
     folder_in_environment,
+    state_in_force,
 )
 from pledger.workspace.store.local.colleagues import read_colleagues, write_colleagues
 from pledger.workspace.store.local.families import pack_notices
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
+from pledger.workspace.sync.colleagues.second_place import check_may_back_up_in, is_second_place
 from pledger.workspace.sync.session import Session
 
-_SCAN_SUFFIX = ".scan"
-_SCAN_MAGIC = b"pledger/workspace-scan/v1\n"
-_CARRIED_ALONG = ("colleagues", "import_mappings", "no_marks", "school_lists", RENEWAL.name)
-"""The `LASTING` tables whose changes cause no renewal, because marks, or the renewal itself, change them."""
+READ_BACK_BYTES = 32 * 1024 * 1024
+"""About so much of the scans is read back in a day, in turns. The sizes of all are compared each time."""
 _WRITTEN_ANEW = ("colleagues", RENEWAL.name)
-"""The `LASTING` tables that differ in the backup. A replaced copy would leave empty pages in the file."""
+"""The tables that differ in the backup. A replaced copy would leave empty pages in the file."""
 
 
 def choose_backup_folder(session: Session, folder: Path) -> list[News]:
@@ -69,92 +62,176 @@ def choose_backup_folder(session: Session, folder: Path) -> list[News]:
     backup. The workspace then keeps its earlier folder.
     """
     before = RENEWAL.read(session.store)
-    if os.path.realpath(folder) == before.folder:  # a script names it each time, even without its drive
+    if before.is_at(folder):  # a script names it each time, even without its drive
+        ask_for_check(session)
         return []
     state = before.moved_to(folder, session.workspace.home)
-    if folder_in_environment() not in (None, Path(state.folder)):
+    named = folder_in_environment()
+    if (
+        named
+        and not state.is_at(named)
+        and check_folder(named, session.workspace.home)[0] != Path(state.folder)
+    ):
         raise Usage("{variable} names another backup folder: change or remove it", system.BACKUP_VARIABLE)
-    _renew(session, state)
-    warnings = [] if state.is_other_disk else [News(code="backup.same_disk", detail=state.folder)]
-    if before.folder not in ("", state.folder):
-        warnings.append(News(code="backup.left", detail=str(Path(before.folder, owner_of(session)))))
+    check_may_back_up_in(session, state)
+    _renew(session, replace(state, checked_on=0, problem=""))
+    warnings = _warnings(session, before)
     session.screen.tell(*warnings)
     return warnings
 
 
+def ask_for_check(session: Session) -> None:
+    """Have the backup read back when the session ends, even if that was done today."""
+    RENEWAL.refresh(session.store, replace(RENEWAL.read(session.store), checked_on=0))
+
+
 def renew_backup(session: Session) -> None:
-    """Renew the backup if it is out of date. A failure is told and stored, and the next call tries again."""
+    """Renew the backup if that is due. A failure is told and stored, and the next call tries again."""
+    store = session.store
     try:
-        state = RENEWAL.read(session.store)
-        folder = backup_folder(session.store)
-        if folder is None or not (state.folder or session.register.pupils or session.register.withdrawn):
-            return
-        if str(folder) != state.folder:
-            state = state.moved_to(folder, session.workspace.home)
-        _renew(session, state)
+        before = RENEWAL.read(store)
+        has_names = session.register.pupils or session.register.withdrawn
+        if before.folder or (has_names and folder_in_environment()):
+            _renew(session, state_in_force(store, session.workspace.home, _today(session)))
+            if (warnings := _warnings(session, before)) and not session.workspace.is_trial():
+                session.screen.tell(*warnings)
     except LedgerError as error:
         session.screen.tell(News(code="backup.failed", detail=str(error)))
         if not isinstance(error, DamagedWorkspace):
-            RENEWAL.refresh(session.store, replace(RENEWAL.read(session.store), problem=pack(str(error))))
+            failed = replace(RENEWAL.read(store), problem=pack(str(error)), failed_on=_today(session))
+            RENEWAL.refresh(store, failed)
 
 
-def renewed_backups(folder: Path) -> dict[int, Path]:
-    """Return the backups in the subfolder of a workspace by number. Only a crash leaves more than one."""
-    with disk_errors(folder):
-        return {int(path.stem): path for path in folder.glob(f"*{SUFFIX}") if path.stem.isdecimal()}
+def _warnings(session: Session, before: RenewalState) -> list[News]:
+    """Return what the user must know if the backup is now in another folder, or on another disk."""
+    state = RENEWAL.read(session.store)
+    warnings = list[News]()
+    if not state.is_other_disk and (before.is_other_disk or before.folder != state.folder):
+        warnings.append(News(code="backup.same_disk", detail=state.folder))
+    if before.folder not in ("", state.folder):
+        warnings.append(News(code="backup.left", detail=str(Path(before.folder, owner_of(session)))))
+    return warnings
 
 
-def read_scans(folder: Path, names: SealedStore) -> Iterator[bytes | None]:
-    """Yield each scan of the backup whose database is ``names``; None for a missing or damaged file."""
-    for name in SCAN_FILES.read(names):
-        try:
-            data = read_file(folder / name, bytes_max=scans.BYTES_MAX + PIECE_BYTES)
-            yield names.unseal(scans.TABLE, bytes, data.removeprefix(_SCAN_MAGIC))
-        except StoreError:
-            yield None
+def _today(session: Session) -> int:
+    return day_number(session.now().date())
 
 
 def _renew(session: Session, state: RenewalState) -> None:
-    """Bring the backup in ``state.folder`` up to date, and then store that folder."""
-    store = session.store
-    digest = _digest(session)
-    own = Path(state.folder, owner_of(session))
-    if not _is_connected(own, state, session.workspace.home):
-        if digest != state.digest:
-            raise StoreError("{path} is not available: connect its drive", state.folder)
-        return
-    earlier = renewed_backups(own)
-    if max(earlier, default=0) > state.number:
-        raise Conflict(
-            "{path} has a newer backup that your key made in another workspace: restore it here first", own
+    """Bring the backup in ``state.folder`` up to date if that is due, and then store the state."""
+    is_changed = _digest(session) != state.digest
+    if is_changed or state.checked_on != _today(session):
+        folder = DriveFolder(Path(state.folder, owner_of(session)))
+        patience_s = state.patience_s(_today(session))
+        listing = folder.look(
+            session.workspace.home, was_other_disk=state.is_other_disk, patience_s=patience_s
         )
-    if digest != state.digest or state.number not in earlier:
-        state = replace(state, number=state.number + 1, digest=digest)
-        # Stored first: after a crash, the new file must not look like another workspace's.
-        RENEWAL.write(store, replace(RENEWAL.read(store), number=state.number))
-        _write_files(session, own, state)
-        note_names_saved(store, BACKUP, session.register.pupils.values())
-    RENEWAL.refresh(store, replace(state, problem=""))
+        if listing is not None:
+            state = _Renewal(session, folder, listing, state).run()
+        elif is_changed:
+            raise StoreError(
+                "{path} is not available: connect its drive, or choose another backup folder", state.folder
+            )
+    RENEWAL.refresh(session.store, replace(state, problem=""))
 
 
-def _is_connected(own: Path, state: RenewalState, home: Path) -> bool:
-    """Return whether the disk of the subfolder ``own`` is there. An unplugged drive can leave a folder."""
-    with disk_errors(own):
-        if is_folder(own):
-            return True
-        return is_folder(own.parent) and not (state.is_other_disk and system.is_on_one_disk(own.parent, home))
+@dataclass(frozen=True, slots=True)
+class _Renewal:
+    """Makes the files on a connected drive fit the workspace."""
+
+    session: Session
+    folder: DriveFolder
+    listing: Listing
+    before: RenewalState
+
+    def run(self) -> RenewalState:
+        """Write and delete what is necessary, and return the new state."""
+        session, listing, before = self.session, self.listing, self.before
+        if max(listing.backups, default=0) > before.number:
+            raise Conflict(
+                "{path} has a newer backup that your key made in another workspace: restore it here first",
+                self.folder.path,
+            )
+        unknown = self._take_unknown_scans()
+        digest = _digest(session)
+        wanted = _wanted_scans(session)
+        lacking = self._lacking_scans(wanted)
+        state = replace(
+            before,
+            is_other_disk=listing.is_other_disk,
+            digest=digest,
+            held_scans=frozenset(session.outbox.scans.sizes()),
+            checked_on=_today(session),
+        )
+        if digest != before.digest or lacking or not self._has_names():
+            state = replace(state, number=state.number + 1)
+            self._write(state, wanted, lacking, unknown)
+            if digest == before.digest:
+                session.screen.tell(News(code="backup.mended", detail=state.folder))
+            if is_second_place(session.workspace, state):
+                note_names_saved(session.store, BACKUP, session.register.pupils.values())
+        return state
+
+    def _files(self, topics: Iterable[int]) -> set[str]:
+        return {scan_file(self.session.store, topic) for topic in topics}
+
+    def _take_unknown_scans(self) -> set[str]:
+        """Take over the scans that only the drive has, if a record names them; return the others' files."""
+        kept = self.session.outbox.scans
+        unknown = self.listing.scans - self._files(self.before.held_scans | kept.sizes().keys())
+        kept.keep(
+            filter(None, (self.folder.read_scan(name, self.listing, self.session.store) for name in unknown))
+        )
+        return unknown - self._files(kept.sizes()) if unknown else unknown
+
+    def _lacking_scans(self, wanted: Mapping[int, int]) -> list[int]:
+        """Return the topics of the scans whose files are missing or damaged."""
+        store = self.session.store
+        today = _today(self.session)
+        turns = sum(wanted.values()) // READ_BACK_BYTES + 1
+        lacking = list[int]()
+        for topic, size in wanted.items():
+            name = scan_file(store, topic)
+            is_due = self.before.checked_on != today and topic % turns == today % turns
+            if self.listing.sizes.get(name) != len(SCAN_MAGIC) + size or (
+                is_due and self.folder.read_scan(name, self.listing, store) is None
+            ):
+                lacking.append(topic)
+        return lacking
+
+    def _has_names(self) -> bool:
+        key_file = read_file(self.session.workspace.key_path, bytes_max=PIECE_BYTES)
+        return self.folder.has_names(
+            names_file(self.before.number), self.listing, key_file, self.session.signer
+        )
+
+    def _write(
+        self, state: RenewalState, wanted: Iterable[int], lacking: Iterable[int], unknown: Set[str]
+    ) -> None:
+        """Write a backup. The names come before the scans, which may fill the disk."""
+        store = self.session.store
+        # Stored first: after a crash, the new files must not look like another workspace's.
+        stored = RENEWAL.read(store)
+        held = stored.held_scans | state.held_scans
+        RENEWAL.write(store, replace(stored, number=state.number, digest=b"", held_scans=held))
+        staying = self._files(wanted) | unknown
+        self.folder.remove(self.listing.unfinished | (self.listing.scans - staying))
+        self.folder.write(names_file(state.number), _names_backup(self.session, state, staying))
+        self.folder.remove(path.name for path in self.listing.backups.values())
+        for topic in lacking:
+            self.folder.write(scan_file(store, topic), SCAN_MAGIC + self.session.outbox.scans.sealed(topic))
 
 
 def _digest(session: Session) -> bytes:
     """Return a hash of everything whose change needs a renewal. No record and no scan is read."""
     content = [
-        session.store.stamps(*(name for name in LASTING if name not in _CARRIED_ALONG)),
+        session.store.stamps(*tables_saved(Backup.AT_ONCE)),
         [stored.changes for stored in _unsent_enrolments(session)],
         [colleague.key for colleague in read_colleagues(session.store).all],
         format_settings(session.workspace.settings),
     ]
     destroyed = b"".join(sorted(destroyed_hashes(session.store)))
-    topics = json.dumps(session.outbox.scans.topics()).encode()
+    topics = json.dumps(list(session.outbox.scans.sizes())).encode()
     return hashlib.sha256(codec.dump(content) + topics + destroyed).digest()
 
 
@@ -167,24 +244,8 @@ def _unsent_enrolments(session: Session) -> list[OutboxEntry]:
     ]
 
 
-def _write_files(session: Session, own: Path, state: RenewalState) -> None:
-    """Write a backup into the subfolder ``own``. The names come before the scans, which may fill the disk."""
-    wanted = _scan_files(session)
-    make_folder(own, mode=0o700)
-    sync_folders([own])
-    with disk_errors(own):
-        present = {path.name for path in own.glob(f"*{_SCAN_SUFFIX}")}
-        unfinished = list(own.glob(".*.new"))
-    remove_files(*unfinished, *(own / name for name in present - wanted.keys()))
-    earlier = renewed_backups(own)
-    _write_names(session, own / f"{state.number:06}{SUFFIX}", state, wanted.keys())
-    remove_files(*earlier.values())
-    for name in wanted.keys() - present:
-        replace_file(own / name, _SCAN_MAGIC + session.outbox.scans.sealed(wanted[name]))
-
-
-def _scan_files(session: Session) -> Mapping[str, int]:
-    """Return the topic of each scan by the name of its file, without those of records that are destroyed."""
+def _wanted_scans(session: Session) -> dict[int, int]:
+    """Return the size of each scan by its topic, without the scans of records that are destroyed."""
     kept = session.outbox.scans
     destroyed = destroyed_hashes(session.store)
     outboxes = (session.outbox, session.shared)
@@ -194,24 +255,23 @@ def _scan_files(session: Session) -> Mapping[str, int]:
     erased -= kept.topics_of(
         record for one in sharing for record in one.records if record.hash not in destroyed
     )
-    return {
-        session.store.name_of(scans.TABLE, str(topic)).hex() + _SCAN_SUFFIX: topic
-        for topic in kept.topics()
-        if topic not in erased
-    }
+    return {topic: size for topic, size in kept.sizes().items() if topic not in erased}
 
 
-def _write_names(session: Session, target: Path, state: RenewalState, scan_files: Set[str]) -> None:
+def _names_backup(session: Session, state: RenewalState, scan_files: Set[str]) -> bytes:
+    """Return the content of a backup without records."""
     home = session.workspace.home
     colleagues = read_colleagues(session.store)
     without_entries = tuple(replace(colleague, given={}, unread={}) for colleague in colleagues.all)
-    with scratch_in(home) as scratch, write_stream(target) as stream:
+    stream = io.BytesIO()
+    with scratch_in(home) as scratch:
         names = SealedStore(scratch / "names.db", session.signer)
         with names.writing():
-            copy_names(session.store, names, [name for name in LASTING if name not in _WRITTEN_ANEW])
+            copy_names(session.store, names, without=_WRITTEN_ANEW)
             write_colleagues(names, replace(colleagues, all=without_entries))
             pack_notices(home, names)
             Outbox(names, session.record_schema).put(*_unsent_enrolments(session))
             SCAN_FILES.write(names, tuple(scan_files))
             RENEWAL.write(names, state)
         begin_backup(session, stream, names)
+    return stream.getvalue()

@@ -48,7 +48,7 @@ from pledger.workspace.store.database import (
     write_note,
 )
 from pledger.workspace.store.download_notes import flag_downloads
-from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedTable, SealedValue
 from pledger.workspace.store.from_node.hidden import HIDDEN
 from pledger.workspace.store.index import RecordIndex, summarize
 from pledger.workspace.store.scans import Scans, delete_unnamed_scans
@@ -202,10 +202,12 @@ class RecordFault(NamedTuple):
     """Hash of the record that states the same fact with other values."""
 
 
-_FAULTS = SealedTable("refused_records", bytes, list[tuple[bytes, str, str, bytes | None]])
+_FAULTS = SealedTable(
+    "refused_records", bytes, list[tuple[bytes, str, str, bytes | None]], Backup.WITH_RECORDS
+)
 """The id of a refused entry to the fields of each `RecordFault`."""
-_CUT_OFF = SealedValue("cut_off_entries", CutOffEntries)
-_CONFIRMED = SealedValue("confirmed_entries", ConfirmedEntries)
+_CUT_OFF = SealedValue("cut_off_entries", CutOffEntries, Backup.WITH_RECORDS)
+_CONFIRMED = SealedValue("confirmed_entries", ConfirmedEntries, Backup.WITH_RECORDS)
 _ACCEPTED = "stage IN ('accepted', 'certified')"
 _UNACCEPTED = f"NOT {_ACCEPTED}"
 """Waiting or refused. A row with a damaged stage meets this condition too, so the damage is noticed.

@@ -98,11 +98,11 @@ class Scans:
         if are_records_complete and unnamed:
             self._store.compact()
 
-    def topics(self) -> list[int]:
-        """Return the topics of all scans, in ascending order. No scan is read."""
-        query = "SELECT name FROM sealed_rows WHERE kind = ? ORDER BY name"
+    def sizes(self) -> dict[int, int]:
+        """Return the length of each `sealed` scan by its topic, in ascending order. No scan is read."""
+        query = "SELECT name, length(sealed) FROM sealed_rows WHERE kind = ? ORDER BY name"
         with self._store.reading() as database:
-            return [topic for (topic,) in database.execute(query, [TABLE])]
+            return dict(database.execute(query, [TABLE]).fetchall())
 
     def topics_of(self, records: Iterable[Record]) -> set[int]:
         """Return the topics of the scans that some records name."""
@@ -115,7 +115,7 @@ class Scans:
             return [bytes.fromhex(name) for (name,) in database.execute(query, [json.dumps(list(topics))])]
 
     def sealed(self, topic: int) -> bytes:
-        """Return the scan with one of the `topics`, encrypted as it is stored."""
+        """Return the scan with one of the topics in `sizes`, encrypted as it is stored."""
         query = "SELECT sealed FROM sealed_rows WHERE kind = ? AND name = ?"
         with self._store.reading() as database:
             (sealed,) = database.execute(query, [TABLE, topic]).fetchone()

@@ -14,7 +14,7 @@ from ledger import codec
 from pledger.base.version import VERSION
 from pledger.errors import DamagedWorkspace
 from pledger.protocol.signed_request import Digest
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 from pledger.workspace.store.folder import Settings
 
 
@@ -34,7 +34,7 @@ class Bookmark:
     renewed_ms: int = 0
 
 
-_BOOKMARK = SealedValue("bookmark", Bookmark)
+_BOOKMARK = SealedValue("bookmark", Bookmark, Backup.WITH_RECORDS)
 
 
 def read_bookmark(store: SealedStore) -> Bookmark:

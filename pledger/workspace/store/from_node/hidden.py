@@ -12,7 +12,7 @@ from typing import Literal
 from ledger.records.erasure import ErasureProof, SlipEvent
 from ledger.records.record import Record
 from pledger.protocol.signed_request import ErasedGroup
-from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedTable, SealedValue
 
 CASE_DIGITS = 12
 """Hex digits of a case's name: unique among a million cases."""
@@ -113,20 +113,20 @@ class ErasureNews:
         return {group.pseudonym for group in self.groups if group.kind == kind and group.year in ("", year)}
 
 
-ERASURE_NEWS = SealedValue("erasure_news", ErasureNews)
-HIDDEN = SealedValue("hidden_records", HiddenRecords)
-SETTLED = SealedTable("settled_records", bytes, bool)
+ERASURE_NEWS = SealedValue("erasure_news", ErasureNews, Backup.WITH_RECORDS)
+HIDDEN = SealedValue("hidden_records", HiddenRecords, Backup.WITH_RECORDS)
+SETTLED = SealedTable("settled_records", bytes, bool, Backup.WITH_RECORDS)
 """The records that the node reports as destroyed and that this computer does not have, by hash.
 
 The value is True if the copy was destroyed here, and False if a colleague's entry came without the record.
 """
-SHOWN_AGAIN = SealedTable("shown_again", bytes, int)
+SHOWN_AGAIN = SealedTable("shown_again", bytes, int, Backup.WITH_RECORDS)
 """Record hash to the time (milliseconds since 1970) at which the node last showed the hidden record again."""
-PROOFS = SealedTable("erasure_proofs", bytes, tuple[ErasureProof, ...])
+PROOFS = SealedTable("erasure_proofs", bytes, tuple[ErasureProof, ...], Backup.WITH_RECORDS)
 """Pseudonym to the proofs that the node gave, valid or not. They stay after the copies are destroyed."""
-ERASED = SealedTable("erased", bytes, tuple[Erased, ...])
+ERASED = SealedTable("erased", bytes, tuple[Erased, ...], Backup.WITH_RECORDS)
 """Pseudonym to what the family has had erased. The notes stay after the copies are destroyed."""
-SLIP_EVENTS = SealedTable("slip_events", bytes, tuple[SlipEvent, ...])
+SLIP_EVENTS = SealedTable("slip_events", bytes, tuple[SlipEvent, ...], Backup.WITH_RECORDS)
 """For each pseudonym: the additional slips, cancelled slips and cancelled requests that the school's staff
 signed."""
 

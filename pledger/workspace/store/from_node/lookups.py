@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from pledger.workspace.store.encrypted import SealedTable, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedTable, SealedValue
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,9 +23,9 @@ class AnsweredQuery:
     """The last day (ISO) on which the node was asked about the end, and answered."""
 
 
-QUERIES = SealedValue("queries", list[AnsweredQuery])
+QUERIES = SealedValue("queries", list[AnsweredQuery], Backup.AT_ONCE)
 """The queries for shared records, except those whose notes staff reported as destroyed."""
 
-LISTED = SealedTable("listed_records", bytes, bytes)
+LISTED = SealedTable("listed_records", bytes, bytes, Backup.WITH_RECORDS)
 """Record hash to entry id, for other people's records that ``pledger portfolio`` has listed. That
 command prints short ids, and the node finds a record only by its whole hash."""

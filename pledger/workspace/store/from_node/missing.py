@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from pledger.protocol.refetch import pupil_hash
 from pledger.workspace.model.pupil import Pupil
-from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedTable, SealedValue
 from pledger.workspace.store.register import Register
 
 BACKUP = b""
@@ -74,11 +74,11 @@ def _hash(line: Pupil) -> tuple[bytes]:
     return (pupil_hash(line.pseudonym),)
 
 
-UNKNOWN_PUPILS = SealedValue("unknown_pupils", UnknownPupils)
-MISSING = SealedValue("missing_records", MissingRecords)
-NAMES_ONLY = SealedValue("names_only", frozenset[bytes])
+UNKNOWN_PUPILS = SealedValue("unknown_pupils", UnknownPupils, Backup.AT_ONCE)
+MISSING = SealedValue("missing_records", MissingRecords, Backup.WITH_RECORDS)
+NAMES_ONLY = SealedValue("names_only", frozenset[bytes], Backup.AT_ONCE)
 """The pupils whose names a colleague gave without their records, on purpose. These are never fetched."""
-NAMES_SAVED = SealedTable("names_saved", bytes, frozenset[bytes])
+NAMES_SAVED = SealedTable("names_saved", bytes, frozenset[bytes], Backup.WITH_RECORDS)
 """For each colleague's key, and for `BACKUP`: the pupils whose names that colleague or backup has a copy of.
 """
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pledger.protocol.signed_request import NewsCursor, Objection
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -19,12 +19,12 @@ class Objections:
     """The field's name is stored, so it cannot change."""
 
 
-OBJECTIONS = SealedValue("wishes", Objections)
-RESTRICTED = SealedValue("restricted", frozenset[bytes])
+OBJECTIONS = SealedValue("wishes", Objections, Backup.WITH_RECORDS)
+RESTRICTED = SealedValue("restricted", frozenset[bytes], Backup.WITH_RECORDS)
 """Pseudonyms of the pupils whose families forbid showing any records to others."""
-NEWS_CURSOR = SealedValue("news_cursor", NewsCursor)
+NEWS_CURSOR = SealedValue("news_cursor", NewsCursor, Backup.WITH_RECORDS)
 """The position in the node's last answer, so that the next request asks only for changes since then."""
-NEWS_FAILED_MS = SealedValue("news_failed", int)
+NEWS_FAILED_MS = SealedValue("news_failed", int, Backup.WITH_RECORDS)
 """Since when (milliseconds since 1970) families' requests could not be fetched; 0 if the last attempt
 succeeded."""
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from ledger.records.state import RecordState
 from pledger.protocol.signed_request import Replacement, StaffKey
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 from pledger.workspace.store.index import RecordTag
 
 
@@ -22,7 +22,7 @@ class Replaced:
     """The key's rights when the node was asked. The answers cover only the kinds that they allow."""
 
 
-REPLACED = SealedValue("replaced_elsewhere", Replaced)
+REPLACED = SealedValue("replaced_elsewhere", Replaced, Backup.WITH_RECORDS)
 
 
 def replaced_elsewhere(store: SealedStore) -> dict[RecordTag, RecordState]:

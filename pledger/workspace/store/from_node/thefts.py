@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from pledger.protocol.refetch import SuspectAct
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 from pledger.workspace.store.index import IndexedEntry, RecordIndex
 
 
@@ -38,8 +38,8 @@ class Thefts:
         return [entry for entry in signed if entry.entry_id not in asked]
 
 
-THEFTS = SealedValue("thefts", Thefts)
-_CHECKED = SealedValue("checked_after_theft", frozenset[tuple[bytes, bytes]])
+THEFTS = SealedValue("thefts", Thefts, Backup.WITH_RECORDS)
+_CHECKED = SealedValue("checked_after_theft", frozenset[tuple[bytes, bytes]], Backup.AT_ONCE)
 """The suspect things that staff have dealt with although no record shows it, such as a withdrawal that was
 right: each id with the key of that member of staff."""
 

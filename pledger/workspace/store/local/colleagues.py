@@ -15,7 +15,7 @@ from ledger.records.naming import is_naming_key, naming_key
 from pledger.base.files import disk_errors, is_folder
 from pledger.errors import Usage
 from pledger.protocol.join_request import JOIN_DAYS
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 from pledger.workspace.store.local.feed_cases import delete_other_feed_lists
 
 SECRET_BYTES = 16
@@ -170,7 +170,7 @@ class Colleagues:
         return replace(self, greetings=tuple(sent for sent in self.greetings if sent.code != code))
 
 
-_COLLEAGUES = SealedValue("colleagues", Colleagues)
+_COLLEAGUES = SealedValue("colleagues", Colleagues, Backup.ALONG)
 
 
 def read_colleagues(store: SealedStore) -> Colleagues:
@@ -200,7 +200,7 @@ def set_folder(store: SealedStore, folder: Path) -> None:
     write_colleagues(store, replace(read_colleagues(store), folder=str(folder)))
 
 
-_NAMING_KEYS = SealedValue("naming_keys", dict[bytes, bytes])
+_NAMING_KEYS = SealedValue("naming_keys", dict[bytes, bytes], Backup.AT_ONCE)
 """The naming keys of colleagues, feeds and predecessors (`ledger.records.naming`). They are kept for ever."""
 
 

@@ -8,12 +8,12 @@ from collections.abc import Iterable
 
 from ledger.codec import Natural
 from pledger.workspace.model.gradebook import NoMark
-from pledger.workspace.store.encrypted import NewestAnswers, SealedStore
+from pledger.workspace.store.encrypted import Backup, NewestAnswers, SealedStore
 
 Noted = dict[NoMark, tuple[Natural, bool]]
 """The newest answer about each mark: the time (milliseconds since 1970), and whether the mark will not
 come."""
-NO_MARKS: NewestAnswers[NoMark, bool] = NewestAnswers("no_marks", Noted)
+NO_MARKS: NewestAnswers[NoMark, bool] = NewestAnswers("no_marks", Noted, Backup.ALONG)
 
 
 def set_no_marks(store: SealedStore, marks: Iterable[NoMark], now_ms: int, *, is_noted: bool) -> None:

@@ -5,13 +5,13 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from pledger.base.files import make_folder, read_file, replace_file
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 
-UNPRINTED = SealedValue("unprinted_slips", frozenset[str])
+UNPRINTED = SealedValue("unprinted_slips", frozenset[str], Backup.AT_ONCE)
 """The slips that releases up to 0.7.0 registered, and of which nobody has said that they were printed."""
-CANCELLED = SealedValue("cancelled_slips", frozenset[str])
-OPENED = SealedValue("opened_slips", frozenset[str])
-EMAILS = SealedValue("emails", dict[bytes, str])
+CANCELLED = SealedValue("cancelled_slips", frozenset[str], Backup.AT_ONCE)
+OPENED = SealedValue("opened_slips", frozenset[str], Backup.AT_ONCE)
+EMAILS = SealedValue("emails", dict[bytes, str], Backup.AT_ONCE)
 """The e-mail addresses of an institute's people by pseudonym, for the mail merge of their certificates.
 
 No record has an address, and none is sent to a node. Colleagues get none either: a stolen key could otherwise
@@ -19,7 +19,7 @@ have somebody's link sent to the thief.
 """
 FOLDER = "notices"
 """Has the text of each model notice whose hash was signed."""
-_IN_BACKUP = SealedValue("notices", tuple[bytes, ...])
+_IN_BACKUP = SealedValue("notices", tuple[bytes, ...], Backup.AT_ONCE)
 """The files of `FOLDER`, in the database of a backup."""
 _FILE_BYTES_MAX = 1024 * 1024
 """A notice in two languages has less than 20 kB."""

@@ -16,7 +16,7 @@ from ledger.codec import Natural
 from ledger.records.portfolio import expected_period
 from ledger.schema.record_types import RecordSchema, applied_kind, check_fields
 from ledger.sentence import Sentence, pack
-from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedTable, SealedValue
 from pledger.workspace.store.from_node.hidden import ERASURE_NEWS, ErasureNews
 
 type CaseReason = Literal["held", "conflict", "missing", "withdrawn", "doubt", "pupil", "unclear"]
@@ -105,14 +105,16 @@ class FeedList:
 
 FeedLists = dict[str, FeedList]
 """The lists of a feed, by the name of the source."""
-APPROVED_PERIODS = SealedTable("feed_periods", str, tuple[str, ...])
+APPROVED_PERIODS = SealedTable("feed_periods", str, tuple[str, ...], Backup.WITH_RECORDS)
 """Name of a source to the school years, terms and dates that it may sign without a person."""
-LAST_ROWS = SealedTable("feed_rows", str, dict[bytes, bool])
+LAST_ROWS = SealedTable("feed_rows", str, dict[bytes, bool], Backup.WITH_RECORDS)
 """Name of a source to the `row_digest` of each row in the last run, with whether the ledger had the row
 already by a record from elsewhere."""
-OWN_LISTS: SealedValue[FeedLists] = SealedValue("own_feed_lists", FeedLists)
+OWN_LISTS: SealedValue[FeedLists] = SealedValue("own_feed_lists", FeedLists, Backup.WITH_RECORDS)
 """The lists of this workspace, if it is a feed's."""
-_RECEIVED: SealedValue[dict[bytes, FeedLists]] = SealedValue("feed_lists", dict[bytes, FeedLists])
+_RECEIVED: SealedValue[dict[bytes, FeedLists]] = SealedValue(
+    "feed_lists", dict[bytes, FeedLists], Backup.WITH_RECORDS
+)
 
 
 def received_lists(store: SealedStore) -> dict[bytes, FeedLists]:

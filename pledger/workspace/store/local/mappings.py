@@ -5,11 +5,11 @@ and are never read, because their answers applied to all files.
 """
 
 from pledger.column_mapping.saved import SavedMapping
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 
 MAPPINGS_MAX = 200
 """Most mappings to remember. A header with dates is new in each file."""
-MAPPINGS = SealedValue("import_mappings", tuple[SavedMapping, ...])
+MAPPINGS = SealedValue("import_mappings", tuple[SavedMapping, ...], Backup.ALONG)
 """The newest mapping is the last."""
 
 

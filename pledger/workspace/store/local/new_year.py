@@ -12,7 +12,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.names import level_in
 from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Row
 from pledger.workspace.model.pupil import Pupil, class_fault
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 
 
 class Step(NamedTuple):
@@ -138,7 +138,7 @@ class YearDraft:
         )
 
 
-YEAR_DRAFT = SealedValue("new_year", YearDraft)
+YEAR_DRAFT = SealedValue("new_year", YearDraft, Backup.WITH_RECORDS)
 
 
 def write_draft(store: SealedStore, draft: YearDraft) -> None:

@@ -10,7 +10,7 @@ from itertools import takewhile
 from typing import get_args
 
 from pledger.workspace.model.pupil import Detail
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 from pledger.workspace.store.from_node.thefts import THEFTS
 
 DETAILS: tuple[Detail, ...] = get_args(Detail)
@@ -40,7 +40,8 @@ class Renaming:
 type Renamings = Mapping[bytes, Renaming]
 """Pseudonym to a change of one detail."""
 RENAMINGS = {
-    detail: SealedValue(f"changes_of_{detail}", dict[bytes, tuple[Renaming, ...]]) for detail in DETAILS
+    detail: SealedValue(f"changes_of_{detail}", dict[bytes, tuple[Renaming, ...]], Backup.AT_ONCE)
+    for detail in DETAILS
 }
 """For each detail: pseudonym to the changes, the oldest first."""
 

@@ -7,11 +7,9 @@ that are known to be open, and of those that were cancelled to be replaced.
 
 import base64
 import os
-import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
-from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -43,10 +41,6 @@ from pledger.workspace.tasks.families.forms import ENDED, EnteredRequest, enter,
 from pledger.workspace.tasks.recording.submit import SubmitResult, record_drafts, typed_draft
 
 PAGE = "/family"
-_TRIAL_LEDGERS = ("demo", "trial")
-"""The names that the demonstration and the trial with Docker give their ledgers."""
-_TEMPORARY_FOLDERS = ("/tmp", "/dev/shm")
-"""Folders that the system empties, whatever ``TMPDIR`` says."""
 CERTIFICATE_PAGE = "/check"
 CERTIFICATE_DAYS = 365
 """A certificate works until the last end of a month within so many days, as the links of families do."""
@@ -248,7 +242,7 @@ def address_for_families(session: Session) -> str:
     """Return the https address of the node, as signed in the agency's newest card.
 
     The address in the workspace is not used. A person typed that address, and it could lead to a false page
-    that stores the family's secrets. Only a trial (`_is_trial`) gets a loopback address, as the last resort.
+    that stores the family's secrets. Only a trial gets a loopback address, as the last resort.
     Raises `Usage` without such an address, or a current card.
     """
     cards = session.follow().cards
@@ -260,7 +254,7 @@ def address_for_families(session: Session) -> str:
             "address for families"
         )
     for url in sorted(card.urls, key=is_on_loopback):
-        if is_on_loopback(url) and not _is_trial(session):
+        if is_on_loopback(url) and not session.workspace.is_trial():
             raise Usage(
                 "nothing was made, because the address {url} works only on this computer, so nobody else "
                 "could open the link. Ask the agency's operator to give the node a public https:// address",
@@ -273,10 +267,3 @@ def address_for_families(session: Session) -> str:
         "slips cannot be printed: families need an https:// address, but the agency's card lists only {urls}",
         signed,
     )
-
-
-def _is_trial(session: Session) -> bool:
-    """Return whether a ledger calls itself a trial, or the workspace is where nobody keeps real records."""
-    home = session.workspace.home.resolve()
-    folders = (Path(folder).resolve() for folder in (tempfile.gettempdir(), *_TEMPORARY_FOLDERS))
-    return session.workspace.target().ledger in _TRIAL_LEDGERS or any(map(home.is_relative_to, folders))
