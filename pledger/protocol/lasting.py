@@ -3,12 +3,11 @@
 from collections.abc import Sequence
 from typing import Annotated, Literal
 
-from ledger import codec
 from ledger.codec import Hash, ListForm, MapForm, bounded
 from ledger.errors import Malformed
 from ledger.records.slip import SEALED_BYTES
 from pledger.protocol.messages import Procedure
-from pledger.protocol.signed_request import Asker, ask_staff
+from pledger.protocol.signed_request import Asker, StaffAction
 
 ISSUED_MAX = 32
 """Most links in an ``issue``. The node decrypts a whole portfolio for each."""
@@ -54,10 +53,12 @@ class IssueAnswer(MapForm, frozen=True):
     links: tuple[IssuedLink, ...]
 
 
+ISSUE = StaffAction("issue", Issue, IssueAnswer)
+
+
 def ask_to_issue(links: Sequence[LinkTerms], asker: Asker) -> Procedure[tuple[IssuedLink, ...]]:
     """Have the node store at most `ISSUED_MAX` links, unless it knows them; return the state of each."""
-    answer = yield from ask_staff("issue", codec.plain(Issue(tuple(links))), asker)
-    issued = codec.typed(IssueAnswer, answer, "issue").links
+    issued = (yield from ISSUE.ask(Issue(tuple(links)), asker)).links
     if len(issued) != len(links):
         raise Malformed("the node has not answered for each link")
     return issued

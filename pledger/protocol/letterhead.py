@@ -6,12 +6,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Annotated
 
-from ledger import codec
 from ledger.codec import Hash, MapForm, bounded
 from ledger.errors import Malformed
 from pledger.protocol.messages import Procedure
 from pledger.protocol.organisation import Organisation
-from pledger.protocol.signed_request import Asker, ask_staff
+from pledger.protocol.signed_request import Asker, StaffAction
 
 SHEETS_MAX = 250
 """Most sheets at a time. Chromium prints that many in seconds, but needs minutes and gigabytes for 1,500."""
@@ -55,18 +54,16 @@ class Emblem(MapForm, frozen=True):
     image: bytes
 
 
+LETTERHEADS = StaffAction("letterheads", LetterheadsQuestion, Letterheads)
+EMBLEM = StaffAction("emblem", EmblemRequest, Emblem)
+
+
 def ask_letterheads(records: Sequence[bytes], asker: Asker) -> Procedure[Letterheads]:
     """Fetch the letterheads of at most `SHEETS_MAX` lasting records."""
-    answer = yield from ask_staff("letterheads", {"records": list(records)}, asker)
-    letterheads = codec.typed(Letterheads, answer, "letterheads")
+    letterheads = yield from LETTERHEADS.ask(LetterheadsQuestion(tuple(records)), asker)
     if len(letterheads.issuers) != len(records):
         raise Malformed("the node has not answered for each link")
     return letterheads
-
-
-def ask_emblem(request: EmblemRequest, asker: Asker) -> Procedure[Emblem]:
-    """Fetch an organisation's emblem, after the node has stored the request's image."""
-    return codec.typed(Emblem, (yield from ask_staff("emblem", codec.plain(request), asker)), "emblem")
 
 
 def check_emblem(image: bytes) -> None:

@@ -11,7 +11,7 @@ from ledger.codec import Hash, ListForm, MapForm, bounded
 from ledger.crypto import SigningKey
 from ledger.errors import Malformed
 from pledger.protocol.messages import Procedure
-from pledger.protocol.signed_request import Asker, ask_staff
+from pledger.protocol.signed_request import Asker, StaffAction
 
 ID_BYTES = 16
 PAGE_MAX = 16
@@ -44,8 +44,13 @@ class ProposedAchievement(ListForm, frozen=True):
     photo: bytes
 
 
-class _Page(MapForm, frozen=True):
+class ProposalsPage(MapForm, frozen=True):
+    """The next proposals."""
+
     proposals: Annotated[list[SealedProposal], bounded(0, PAGE_MAX)]
+
+
+PROPOSALS = StaffAction("proposals", ProposalsQuestion, ProposalsPage)
 
 
 def ask_proposals(asker: Asker) -> Procedure[list[SealedProposal]]:
@@ -53,8 +58,7 @@ def ask_proposals(asker: Asker) -> Procedure[list[SealedProposal]]:
     proposals = list[SealedProposal]()
     while True:
         after = proposals[-1].id if proposals else b""
-        value = yield from ask_staff("proposals", {"after": after}, asker)
-        page = codec.typed(_Page, value, "proposals").proposals
+        page = (yield from PROPOSALS.ask(ProposalsQuestion(after), asker)).proposals
         proposals += page
         if len(page) < PAGE_MAX:
             return proposals

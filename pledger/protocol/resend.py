@@ -1,5 +1,6 @@
 """The requests by which staff help a node to catch up after a loss (PROTOCOL, section 14)."""
 
+from collections.abc import Sequence
 from hashlib import sha256
 from typing import Annotated, Literal
 
@@ -8,6 +9,8 @@ from ledger.codec import Hash, ListForm, MapForm, bounded
 from ledger.records.erasure import ErasureProof
 from ledger.records.requests import Envelope, parse_envelope
 from ledger.sentence import Sentence
+from pledger.protocol.messages import Procedure
+from pledger.protocol.signed_request import AboutPupils, Asker, Empty, StaffAction, questions_about
 
 RESENT_MAX = 8
 """Most requests in a ``resend``. The node decrypts a whole portfolio for each."""
@@ -125,3 +128,54 @@ class SlipList(MapForm, frozen=True, kw_only=True):
     def digest(self) -> bytes:
         """The SHA-256 of the list of slips, which two members of staff confirm after a data loss."""
         return sha256(codec.dump(self)).digest()
+
+
+class Resent(MapForm, frozen=True):
+    """Says that the asker has sent everything again after the loss with this id."""
+
+    loss: bytes
+
+
+class SlipsQuestion(MapForm, frozen=True):
+    """Asks for the `SlipList` of a school."""
+
+    school: str
+
+
+class SlipsConfirmation(SlipsQuestion, frozen=True):
+    """Says that the `SlipList` with this digest is right."""
+
+    digest: bytes
+
+
+class SlipsConfirmed(MapForm, frozen=True):
+    """The answer to ``confirm_slips``: 1 if a colleague still has to confirm the list too."""
+
+    waits: int
+
+
+LOSSES = StaffAction("losses", Empty, LossReport)
+RESEND = StaffAction("resend", Resend, ResendAnswer)
+RESENT_ALL = StaffAction("resent", Resent, Empty)
+SLIPS = StaffAction("slips", SlipsQuestion, SlipList)
+CONFIRM_SLIPS = StaffAction("confirm_slips", SlipsConfirmation, SlipsConfirmed)
+PAUSED = StaffAction("paused", AboutPupils, PausedCertificates)
+RESUME_FOR = StaffAction("resume_for", ResumeFor, Empty)
+
+
+def ask_losses(asker: Asker) -> Procedure[LossReport]:
+    """Ask the node for the report on lost data and on pending work at the asker's school."""
+    return (yield from LOSSES.ask(Empty(), asker))
+
+
+def ask_paused(pseudonyms: Sequence[bytes], asker: Asker) -> Procedure[list[tuple[bytes, int]]]:
+    """Fetch the pupil and the last day (since 1970) of each paused certificate of these pupils."""
+    paused = list[tuple[bytes, int]]()
+    for question in questions_about(pseudonyms):
+        paused += (yield from PAUSED.ask(question, asker)).certificates
+    return paused
+
+
+def confirm_slips(unit: str, slips: SlipList, asker: Asker) -> Procedure[bool]:
+    """Confirm the list of a school's slips; return whether a colleague still has to confirm it too."""
+    return (yield from CONFIRM_SLIPS.ask(SlipsConfirmation(unit, slips.digest), asker)).waits != 0

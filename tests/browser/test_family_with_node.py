@@ -10,7 +10,7 @@ from ledger.proofs.saved_file import parse_saved
 from ledger.records.slip import share_of
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import fetch_json
-from pledger.workspace.sync.resend import ask_losses, say_resent
+from pledger.protocol.resend import RESENT_ALL, Resent, ask_losses
 from tests.browser.chromium import Browser
 from tests.browser.family_steps import (
     DIGITS_ASKED,
@@ -134,7 +134,7 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
     choose_first(browser, "Continue", "Apply this restriction?")
     browser.press("Forbid it", "The restriction now applies")
     with at_work(clerk_of(agency, tmp_path / "clerk")) as session:
-        session.ask(partial(say_resent, session.ask(ask_losses)))
+        session.ask(partial(RESENT_ALL.ask, Resent(session.ask(ask_losses).loss)))
     browser.open(address)
     type_digits(browser, digits)
     assert (

@@ -22,7 +22,7 @@ from ledger.records.record import Record
 from ledger.records.requests import PAPER, slip_id
 from ledger.records.slip import draw_digits, family_key, link_key, share_of, slip_key
 from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable
-from pledger.protocol.signed_request import Asker, Query, ask_query, ask_scopes, ask_staff
+from pledger.protocol.signed_request import Asker, Query, ask_query, ask_scopes
 from pledger.workspace.tasks.families.forms import enter, family_of, resume_for
 from pledger.workspace.tasks.families.slips import make_certificate
 from tests.drill.confirmed import Answers, watched_answers
@@ -32,6 +32,7 @@ from tests.support.clerks import RESULTS, awards
 from tests.support.family_slips import HeldSlip, ask_node, slips_of
 from tests.support.links import OF_FAMILY, terms
 from tests.support.pupil_changes import at_work
+from tests.support.raw_requests import ask_staff
 
 ACTS = 5
 """How many acts are drawn in a step."""

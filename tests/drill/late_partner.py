@@ -4,7 +4,7 @@ from random import Random
 
 from node.directory.config import load_config
 from node.store.status_files import read_late_note
-from pledger.workspace.sync.resend import ask_losses
+from pledger.protocol.resend import ask_losses
 from tests.drill.families import Families
 from tests.drill.region import Region
 

@@ -23,10 +23,10 @@ from node.directory.stored_passphrase import store_passphrase
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemAnswer, Procedure
 from pledger.protocol.procedures import fetch_kept_receipt
+from pledger.protocol.resend import SLIPS, SlipsQuestion, confirm_slips
 from pledger.protocol.signed_request import Asker, ask_read, ask_scopes
 from pledger.protocol.submission import Submission
 from pledger.workspace.store.folder import save_settings
-from pledger.workspace.sync.resend import ask_slips, confirm_slips
 from tests.drill.confirmed import ConfirmedList, watched_answers
 from tests.drill.pauses import Pauses, read_plan
 from tests.drill.program import Screen, trust_authority
@@ -344,7 +344,7 @@ class Region(ExitStack):
                 return  # the office no longer shows the button
             self.note(f"[{clerk.name}] confirms the list of slips")
             with at_work(clerk) as session:
-                slips = session.ask(partial(ask_slips, UNIT))
+                slips = session.ask(partial(SLIPS.ask, SlipsQuestion(UNIT)))
                 session.ask(partial(confirm_slips, UNIT, slips))
 
     def unrest(self) -> Iterator[str]:

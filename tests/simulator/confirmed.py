@@ -15,15 +15,16 @@ from ledger.records.requests import KEY_KIND
 from pledger.protocol.environment import drive
 from pledger.protocol.messages import ProblemAnswer, Procedure, Request, Response, Unreachable
 from pledger.protocol.procedures import fetch_kept_receipt
-from pledger.protocol.signed_request import Asker, ask_read, ask_staff
+from pledger.protocol.resend import ask_losses
+from pledger.protocol.signed_request import Asker, ask_read
 from pledger.protocol.submission import Submission
-from pledger.workspace.sync.resend import ask_losses
 from tests.simulator.host import Host
 from tests.simulator.network import SCHEME
 from tests.simulator.trace import Trace
 from tests.support.agencies import Agency
 from tests.support.family_client import ask_family
 from tests.support.memory_ledger import key, seed
+from tests.support.raw_requests import ask_staff
 
 OFFICE = "office"
 """The clerk who looks after the families, and reads the records after a restore."""

@@ -28,7 +28,7 @@ from node.scheduler import finish
 from node.service.node import Node
 from pledger.protocol.messages import ProblemAnswer, Procedure
 from pledger.protocol.resend import RESENT_MAX
-from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, sign_as
+from pledger.protocol.signed_request import Asker, OfStaff, sign_as
 from pledger.workspace.backup.save import make_backup
 from pledger.workspace.store.from_node.hidden import HIDDEN, SHOWN_AGAIN
 from pledger.workspace.store.from_node.losses import LOSS_REPORT, REQUESTS
@@ -54,6 +54,7 @@ from tests.support.office_pages import certificate_of, open_pupil
 from tests.support.operator_commands import ask, founded, say
 from tests.support.postgres_server import PostgresServer
 from tests.support.pupil_changes import at_work
+from tests.support.raw_requests import ask_staff
 from tests.support.served_district import ALENA, MARKS, TIKHON, District, catch_up, kinds_seen, today
 from tests.support.stolen_laptop import School
 

@@ -14,9 +14,9 @@ from cli.office.web import sender
 from ledger.entry import RECORDS_MAX
 from ledger.records import family
 from pledger.protocol.messages import ProblemAnswer
+from pledger.protocol.resend import SLIPS, SlipsQuestion, confirm_slips
 from pledger.protocol.signed_request import ask_read
 from pledger.workspace.store.outbox import Outbox
-from pledger.workspace.sync.resend import ask_slips, confirm_slips
 from tests.support.agencies import Nodes, wait_for
 from tests.support.clerks import Clerk, colleague_of, exchange
 from tests.support.damaged_records import DELETED, SPOILT, damage, has_body, missing_entries, wait_listed
@@ -97,7 +97,9 @@ def end_the_wait(district: District, *staff: Clerk) -> None:
     """Let two members of staff confirm the slips, so that the school waits for no other computer."""
     for member in staff:
         with at_work(member) as session:
-            session.ask(partial(confirm_slips, "school-1", session.ask(partial(ask_slips, "school-1"))))
+            session.ask(
+                partial(confirm_slips, "school-1", session.ask(partial(SLIPS.ask, SlipsQuestion("school-1"))))
+            )
     assert district.waiting_schools() == []
 
 

@@ -15,7 +15,7 @@ from ledger.records import open_badge
 from ledger.records.slip import link_key, name_secret
 from ledger.schema.vocabulary import UnitDetails
 from pledger import Certificate, Fact, Newcomer
-from pledger.protocol.letterhead import EmblemRequest, ask_emblem, ask_letterheads, emblem_address
+from pledger.protocol.letterhead import EMBLEM, EmblemRequest, ask_letterheads, emblem_address
 from pledger.protocol.messages import ProblemAnswer
 from tests.support.agencies import SCHOOL, Agency, Nodes, wait_for
 from tests.support.canaries import found_in
@@ -107,7 +107,7 @@ def test_new_names_of_organisation_and_agency_change_nothing_old(
 
     old = university.award("Welding")
     with at_work(clerk) as session:
-        session.ask(partial(ask_emblem, EmblemRequest(UNIT, picture())))
+        session.ask(partial(EMBLEM.ask, EmblemRequest(UNIT, picture())))
     clerk.type("prove", old.record_id, "-o", tmp_path / "before.csv")
 
     grant(agency, "clerk", about=UnitDetails(title="Harbour University"))
@@ -141,13 +141,13 @@ def test_only_an_organisations_own_clerk_gets_its_letterhead_and_sets_its_emblem
     grant(university.clerk.agency, "stranger", unit="school-2")
     stranger = partial(ask_node, university.clerk.agency.url, key("district stranger"))
     with pytest.raises(ProblemAnswer, match="only a clerk"):
-        stranger(partial(ask_emblem, EmblemRequest(UNIT, picture())))
+        stranger(partial(EMBLEM.ask, EmblemRequest(UNIT, picture())))
     for record in (bytes.fromhex(row.record_id), bytes(32)):
         with pytest.raises(ProblemAnswer) as refused:
             stranger(partial(ask_letterheads, [record]))
         assert refused.value.problem.code == "node.unreadable"
     with at_work(university.clerk) as session, pytest.raises(ProblemAnswer, match="PNG or JPEG"):
-        session.ask(partial(ask_emblem, EmblemRequest(UNIT, b"<svg onload='print()'/>")))
+        session.ask(partial(EMBLEM.ask, EmblemRequest(UNIT, b"<svg onload='print()'/>")))
     assert university.ask(row, "shown")["emblem"] == ""
 
 

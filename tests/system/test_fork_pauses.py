@@ -11,7 +11,8 @@ import pytest
 from ledger import codec
 from node.partners.segments import LAST_WORDS_FILE
 from node.store import rollback_guard
-from pledger.workspace.tasks.families.slips import cancel_slip, family_of
+from pledger.workspace.tasks.families.forms import family_of
+from pledger.workspace.tasks.families.slips import cancel_slip
 from tests.support.agencies import wait_for
 from tests.support.clerks import at_work
 from tests.support.family_slips import slips_of

@@ -30,7 +30,6 @@ from ledger.records.slip import slip_key
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.release import RELEASE_HEADER
-from pledger.protocol.signed_request import ask_staff
 from tests.support.agencies import DEADLINE_S, Nodes, mark, records_of, wait_for
 from tests.support.family_client import ask_family
 from tests.support.links import OF_FAMILY, LinkReader, terms
@@ -40,6 +39,7 @@ from tests.support.operator_commands import accept, founded, say
 from tests.support.ports import free_ports
 from tests.support.postgres_server import PostgresServer
 from tests.support.procedures import drive, send
+from tests.support.raw_requests import ask_staff
 from tests.support.school import MARKS, Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS, Person
 

@@ -47,12 +47,12 @@ from pledger.protocol.signed_request import (
     ask_query,
     ask_read,
     ask_scopes,
-    ask_staff,
 )
 from tests.support.agencies import Agency, Nodes, found_agencies, mark, post, records_of
 from tests.support.family_client import ask_family
 from tests.support.memory_ledger import key, portfolio_of, record, seed
 from tests.support.operator_commands import accept
+from tests.support.raw_requests import ask_staff
 from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow

@@ -12,11 +12,12 @@ from ledger.crypto import sealing_public_key
 from node.api.routes import too_many
 from node.pages.page import PAGE_TYPE, page_at
 from pledger.protocol.messages import Request, Response
-from pledger.protocol.signed_request import Asker, ask_staff
+from pledger.protocol.signed_request import Asker
 from tests.support.family_client import ask_family
 from tests.support.http_servers import http_server
 from tests.support.memory_ledger import key, seed
 from tests.support.nginx import nginx
+from tests.support.raw_requests import ask_staff
 
 ASKER = "127.0.0.7"
 

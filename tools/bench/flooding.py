@@ -36,7 +36,14 @@ from pledger.base.version import VERSION
 from pledger.protocol.entries import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.release import RELEASE_HEADER
-from pledger.protocol.signed_request import REQUESTS_PATH, Action, Check, OfFamily, format_request
+from pledger.protocol.signed_request import (
+    CHECK,
+    REQUESTS_PATH,
+    Action,
+    OfFamily,
+    check_of,
+    format_request,
+)
 from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of
 from tests.support.links import OF_FAMILY, LinkReader, terms
 from tests.support.memory_ledger import HOUR, seed
@@ -251,7 +258,7 @@ def _of_stranger(agency: Agency) -> Iterator[Sent]:
     large = agency.seal(agency.entry(records, by="stranger"))
     batch = format_batch([agency.seal(agency.entry(records[:1], by="stranger"))] * (BATCH_MAX // 2))
     while True:
-        yield _signed(stranger, Check(records=tuple(records)))
+        yield _signed(stranger, CHECK.request(check_of(tuple(records))))
         yield _signed(stranger, OfFamily(name="slip_state", arguments={}))
         yield from ((ENTRIES_PATH, large), (BATCH_PATH, batch))
         for path in ("/award/status/1", "/v1/status", "/v1/heads", "/log/district/1/tile/entries/000"):

@@ -16,7 +16,7 @@ ASKERS = {
     Requester.OTHER_AGENCY: "other agency",
 }
 _GROUP = re.compile(r"(?m)^    # (.+)\n")
-_ROW = re.compile(r'(?m)^    #: (.+)\n    "(\w+)":')
+_ROW = re.compile(r"(?m)^    #: (.+)\n")
 
 
 def with_actions(document: str) -> str:
@@ -28,15 +28,14 @@ def with_actions(document: str) -> str:
 
 def _paragraphs() -> Iterator[str]:
     """Yield the title and the table of each group; raise `ValueError` if a row is not explained."""
-    _, _, table = inspect.getsource(actions).partition("\nACTIONS")
+    _, _, table = inspect.getsource(actions).partition("\n_ROWS")
+    if len(_ROW.findall(table)) != len(ACTIONS):
+        raise ValueError("in the table of actions, write one line '#: What it does.' above each row")
     _, *titles_and_rows = _GROUP.split(table)
-    unexplained = set(ACTIONS)
+    in_order = iter(ACTIONS.values())
     for title, rows in zip(titles_and_rows[::2], titles_and_rows[1::2], strict=True):
         lines = ["| action | key | what the node does |", "|---|---|---|"]
-        for text, name in _ROW.findall(rows):
-            lines.append(f"| `{name}` | {ASKERS[ACTIONS[name].who]} | {text} |")
-            unexplained.remove(name)
+        for text, action in zip(_ROW.findall(rows), in_order, strict=False):
+            lines.append(f"| `{action.name}` | {ASKERS[action.who]} | {text} |")
         yield f"**{title}**"
         yield "\n".join(lines)
-    if unexplained:
-        raise ValueError(f"in ACTIONS, write one line '#: What it does.' above {sorted(unexplained)}")

@@ -24,7 +24,7 @@ def slips_command(session: Session, local_id: str) -> None:
     """
     pupil = session.child(local_id)
     await_node_of(session)
-    slips = family_of(session, pupil)["slips"]
+    slips = family_of(session, pupil).slips
     lines = [f"{slip['number']}: {holder_text(slip)}; {state_text(slip)}" for slip in slips]
     output.show(
         {"pupil": pupil.local_id, "slips": [{name: slip[name] for name in _IN_JSON} for slip in slips]},

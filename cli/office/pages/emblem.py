@@ -8,10 +8,10 @@ from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from pledger.i18n import say
 from pledger.protocol.letterhead import (
+    EMBLEM,
     EMBLEM_BYTES_MAX,
     EMBLEM_PIXELS_MAX,
     EmblemRequest,
-    ask_emblem,
     check_emblem,
     emblem_address,
 )
@@ -31,5 +31,5 @@ def change_emblem(office: Office, request: PageRequest) -> Job:
             return refuse(say("Choose the file first."))
         check_emblem(image := request.files["file"].data)
     session = yield say("Contacting the server")
-    emblem = session.ask(partial(ask_emblem, EmblemRequest(session.workspace.settings.unit, image)))
+    emblem = session.ask(partial(EMBLEM.ask, EmblemRequest(session.workspace.settings.unit, image)))
     return page("emblem.html", emblem=emblem, address=emblem_address(emblem.image), **limits)

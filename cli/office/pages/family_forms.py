@@ -17,12 +17,12 @@ from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from cli.wording.slips import state_text
 from ledger.records.paper import check_signed_on
-from ledger.records.requests import PAPER
 from ledger.records.state import Use, obstacles
 from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence, joined
 from pledger.errors import Usage
 from pledger.i18n import say, translated
+from pledger.protocol.for_families import ENTER_FORM, PaperForm
 from pledger.spoken import spoken
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.sync.session import Session
@@ -109,7 +109,7 @@ def show_requests(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     view = office.view()
     session = yield say("Contacting the server")
     found = family_of(session, pupil)
-    known = FamilyRequests(acts=found["acts"], slips=found["slips"], paused=found.get("paused", {}))
+    known = FamilyRequests(acts=found.acts, slips=found.slips, paused=found.paused)
     return pupil_page(
         "asked.html",
         pupil,
@@ -202,10 +202,17 @@ def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     if about:
         sentences.append(joined("", [about]))
     slip = find_slip(session, pupil, request.text("slip"))
-    signed = {"scan": scan.sha256, "signed_on": request.text("signed_on"), "slip": slip}
+    form = PaperForm(
+        pupil.pseudonym,
+        action=name,
+        arguments=arguments,
+        scan=scan.sha256,
+        signed_on=request.text("signed_on"),
+        slip=slip,
+    )
 
     def write(session: Session) -> GoTo:
-        made = enter(session, pupil, PAPER, action=name, arguments=arguments, **signed)
+        made = enter(session, ENTER_FORM, form)
         return _go_to_print(office, pupil, wish_sheet(session, pupil, sentences, made), made)
 
     rows = [(title, "", about) if about else (say("The family's request"), "", translated(sentences[0]))]

@@ -12,10 +12,10 @@ from ledger.records.requests import slip_number
 from pledger.drafts.names import sort_key
 from pledger.i18n import say
 from pledger.news import NewsCode
-from pledger.protocol.resend import SlipList
+from pledger.protocol.resend import SLIPS, SlipList, SlipsQuestion, ask_paused, confirm_slips
 from pledger.workspace.store.from_node.losses import LOSS_REPORT, UNRECORDED_ON, UNRECORDED_PUPILS
 from pledger.workspace.sync.catch_up import catch_up
-from pledger.workspace.sync.resend import ask_paused, ask_slips, confirm_slips, fetch_losses
+from pledger.workspace.sync.resend import fetch_losses
 from pledger.workspace.view.workspace_view import WorkspaceView
 
 routes = Routes()
@@ -74,7 +74,7 @@ def show_slips(office: Office, request: PageRequest) -> Job:
     view = office.view()
     session = yield say("Contacting the server")
     catch_up(session, "receipts")
-    listed = session.ask(partial(ask_slips, session.workspace.settings.unit))
+    listed = session.ask(partial(SLIPS.ask, SlipsQuestion(session.workspace.settings.unit)))
     rows = [(*_pupils(view, [slip.pseudonym])[0], slip_number(slip.slip), slip) for slip in listed.slips]
     rows.sort(key=lambda row: (sort_key(row[0]), row[2]))
     return page(

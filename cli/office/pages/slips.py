@@ -81,7 +81,7 @@ def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     sort = "" if said == "first" else said
     stopped = list[str]()
     if said in ENDED:
-        slips = [slip for slip in family_of(session, pupil)["slips"] if not slip["is_ended"]]
+        slips = [slip for slip in family_of(session, pupil).slips if not slip["is_ended"]]
         is_clear = len(slips) == 1 and slips[0]["holder"] == "guardian"
         ended = [slip for slip in slips if is_clear or in_address(slip["record"]) == request.text("slip")]
         if slips and not ended:

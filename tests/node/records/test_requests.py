@@ -9,26 +9,28 @@ import pytest
 from ledger import codec, crypto
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.record import Record
+from ledger.records.requests import DOMAIN
 from pledger.client.http_client import HttpClient
 from pledger.protocol.entries import SUBMISSION_BYTES_MAX
 from pledger.protocol.messages import PROBLEM, ProblemDocument, Response, parse_problem
 from pledger.protocol.signed_request import (
     AGE_MS_MAX,
-    DOMAIN,
+    CHECK,
+    READ,
     REQUESTS_PATH,
-    Check,
     Read,
     ask_check,
     ask_newest,
     ask_news,
     ask_read,
-    ask_staff,
+    check_of,
     format_request,
 )
 from tests.support.agencies import Nodes, found_agencies, mark, records_of
 from tests.support.memory_ledger import HOUR, portfolio_of, record, seed
 from tests.support.operator_commands import accept
 from tests.support.procedures import send
+from tests.support.raw_requests import ask_staff
 from tests.support.school import ANNA
 from tests.support.staff_requests import NOW_MS, LocalAgency, Person, dump
 from tests.support.whole_requests import answer_request, parse_request
@@ -49,7 +51,7 @@ def rows_but_nonces(local: LocalAgency) -> list[str]:
 
 
 def try_to_read(person: Person, record_hash: bytes) -> Response:
-    return person.post(person.sign(Read(record=record_hash)))
+    return person.post(person.sign(READ.request(Read(record_hash))))
 
 
 def test_each_key_is_told_its_own_newest_entry(local: LocalAgency) -> None:
@@ -236,7 +238,7 @@ def test_a_record_of_padding_or_a_leaf_hash_is_unknown(local: LocalAgency) -> No
 @pytest.mark.slow
 def test_the_same_request_twice_is_answered_once(local: LocalAgency) -> None:
     """A replay learns nothing and leaves no second access record, also after a restart."""
-    request = local.person().sign(Read(record=ANNA[2].hash))
+    request = local.person().sign(READ.request(Read(ANNA[2].hash)))
     assert local.person().post(request).status == 200
     before = rows_but_nonces(local)
     again = local.person().post(request)
@@ -248,11 +250,11 @@ def test_the_same_request_twice_is_answered_once(local: LocalAgency) -> None:
 
 def test_a_nonce_stays_spent_for_as_long_as_its_request_is_fresh(local: LocalAgency) -> None:
     """A replay is refused minutes later too, and after the clock was set back."""
-    request = local.person().sign(Check(records=(mark("anna", "music"),)), created_ms=NOW_MS)
+    request = local.person().sign(CHECK.request(check_of((mark("anna", "music"),))), created_ms=NOW_MS)
     for minutes in (0, 5, 10, 5, -5):
         person = Person(local.agency, local.node, "clerk", NOW_MS + minutes * 60_000)
         assert (person.post(request).status == 200) == (minutes == 0)
-        other = person.sign(Check(records=(mark("anna", "physics"),)), created_ms=person.now_ms)
+        other = person.sign(CHECK.request(check_of((mark("anna", "physics"),))), created_ms=person.now_ms)
         assert person.post(other).status == 200
 
 
@@ -261,17 +263,20 @@ def test_two_people_may_draw_the_same_nonce(local: LocalAgency) -> None:
     nonce = seed("nonce")[:16]
     for name in ("clerk", "coach"):
         person = local.person(name)
-        assert person.post(person.sign(Check(records=(mark("anna", "art"),)), nonce=nonce)).status == 200
+        assert (
+            person.post(person.sign(CHECK.request(check_of((mark("anna", "art"),))), nonce=nonce)).status
+            == 200
+        )
 
 
 @pytest.mark.parametrize("off_ms", [AGE_MS_MAX + 1, -AGE_MS_MAX - 1])
 def test_a_stale_request_is_refused_with_the_nodes_time(local: LocalAgency, off_ms: int) -> None:
     """The refusal does not spend the nonce."""
     person = local.person()
-    request = person.sign(Read(record=ANNA[2].hash))
+    request = person.sign(READ.request(Read(ANNA[2].hash)))
     person.now_ms = NOW_MS + max(off_ms, 0)
     if off_ms < 0:
-        request = person.sign(Read(record=ANNA[2].hash), created_ms=NOW_MS - off_ms)
+        request = person.sign(READ.request(Read(ANNA[2].hash)), created_ms=NOW_MS - off_ms)
     before = dump(local.agency.log_path)
     problem = parse_problem(person.post(request))
     assert (problem.status, problem.code, problem.now_ms) == (403, "node.stale", person.now_ms)
@@ -283,7 +288,7 @@ def test_a_request_to_another_ledger_or_agency_is_refused(
     local: LocalAgency, changes: dict[str, object]
 ) -> None:
     before = dump(local.agency.log_path)
-    answer = local.person().post(local.person().sign(Read(record=ANNA[2].hash), **changes))
+    answer = local.person().post(local.person().sign(READ.request(Read(ANNA[2].hash)), **changes))
     assert (answer.status, parse_problem(answer).code) == (422, "node.unverified")
     assert dump(local.agency.log_path) == before
 
@@ -297,7 +302,11 @@ def test_a_key_without_a_staff_grant_is_refused_and_writes_nothing(
 ) -> None:
     before = dump(local.agency.log_path)
     person = local.person(name)
-    for action in (Read(record=ANNA[2].hash), Read(record=seed("x")), Check(records=(mark("anna", "art"),))):
+    for action in (
+        READ.request(Read(ANNA[2].hash)),
+        READ.request(Read(seed("x"))),
+        CHECK.request(check_of((mark("anna", "art"),))),
+    ):
         answer = person.post(person.sign(action))
         assert (answer.status, parse_problem(answer).code) == (403, code)
     assert dump(local.agency.log_path) == before
@@ -310,14 +319,14 @@ def test_a_revoked_key_reads_no_more(local: LocalAgency) -> None:
 
 
 def test_a_request_signed_by_another_key_than_it_names_is_refused(local: LocalAgency) -> None:
-    honest = local.person().sign(Read(record=ANNA[2].hash))
+    honest = local.person().sign(READ.request(Read(ANNA[2].hash)))
     forged = replace(honest, signature=local.person("coach").signer.sign(DOMAIN + honest.raw))
     assert parse_problem(local.person().post(forged)).code == "node.unverified"
 
 
 def test_an_answer_is_opened_by_the_asker_only(local: LocalAgency) -> None:
     person = local.person()
-    answer = person.post(person.sign(Read(record=ANNA[2].hash)))
+    answer = person.post(person.sign(READ.request(Read(ANNA[2].hash))))
     assert b"math" not in answer.body and ANNA[2].shown_part not in answer.body
     with pytest.raises(VerificationError):
         crypto.open_sealed(
@@ -362,7 +371,7 @@ def test_an_honest_answer_with_another_record_is_not_believed(local: LocalAgency
 
 def test_garbage_is_a_client_error_and_writes_nothing(local: LocalAgency) -> None:
     person, before = local.person(), dump(local.agency.log_path)
-    data = format_request(person.sign(Read(record=ANNA[2].hash)))
+    data = format_request(person.sign(READ.request(Read(ANNA[2].hash))))
     answers = [person.post(data[:length]) for length in range(0, len(data), 7)]
     answers += [answer_request(local.node.records, body, NOW_MS) for body in (b"", data, bytes(100))]
     elsewhere = crypto.seal(crypto.SealPurpose.REQUEST, crypto.sealing_public_key(seed("another")), data)

@@ -11,7 +11,7 @@ import pytest
 from ledger.records.open_badge import place_of
 from ledger.records.record import Record
 from node.scheduler import finish
-from pledger.protocol.signed_request import Check
+from pledger.protocol.signed_request import CHECK, check_of
 from tests.support.agencies import mark
 from tests.support.eras import Era
 from tests.support.memory_ledger import HOUR
@@ -52,7 +52,7 @@ def test_a_strangers_check_is_refused_before_its_records_are_parsed(school: Scho
 
     def work(count: int) -> int:
         records = tuple(mark("anna", f"subject{number}", number=number) for number in range(count))
-        request = stranger.sign(Check(records=records))
+        request = stranger.sign(CHECK.request(check_of(records)))
         assert stranger.post(request).status == 403
         return steps_of(lambda: stranger.post(request))
 

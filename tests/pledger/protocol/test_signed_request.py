@@ -11,16 +11,19 @@ from ledger import codec
 from ledger.entry import DOMAIN as ENTRY_DOMAIN
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.record import blank
+from ledger.records.requests import DOMAIN
 from pledger.protocol.signed_request import (
     AGE_MS_MAX,
-    DOMAIN,
+    CHECK,
+    READ,
     Action,
-    Check,
     Read,
     SignedRequest,
+    check_of,
     check_request,
     format_request,
     is_fresh,
+    records_in,
     sign_request,
 )
 from tests.support.agencies import records_of
@@ -34,7 +37,7 @@ HEAD = {"ledger_id": LEDGER, "agency": "district"}
 
 def made(action: Action | None = None, **changes: Any) -> SignedRequest:
     fields: dict[str, Any] = {**HEAD, "nonce": seed("nonce")[:16], "created_ms": NOW_MS} | changes
-    return sign_request(action or Read(record=seed("record")), signer=key("clerk"), **fields)
+    return sign_request(action or READ.request(Read(seed("record"))), signer=key("clerk"), **fields)
 
 
 def spoiled(place: int, value: object) -> bytes:
@@ -46,7 +49,7 @@ def spoiled(place: int, value: object) -> bytes:
 
 
 def test_what_is_signed_is_what_is_read() -> None:
-    request = made(Read(record=seed("a")))
+    request = made(READ.request(Read(seed("a"))))
     again = parse_request(format_request(request))
     assert again == request
     check_request(again, **HEAD)  # type: ignore[arg-type]
@@ -59,10 +62,9 @@ def test_a_check_says_what_the_records_say_and_nothing_that_could_be_kept_of_the
         *records_of("boris"),
         record(supersedes=seed("wrong"))._replace(source="by hand"),
     ]
-    again = parse_request(format_request(made(Check(records=tuple(pupils)))))
+    again = parse_request(format_request(made(CHECK.request(check_of(tuple(pupils))))))
     check_request(again, **HEAD)  # type: ignore[arg-type]
-    assert isinstance(again.action, Check)
-    asked = again.action.records
+    asked = records_in(CHECK.question_in(again))
     assert [record.content() for record in asked] == [record.content() for record in pupils]
     assert [record.basis for record in asked] == [record.basis for record in pupils]
     assert len({record.hash for record in asked}) == len(pupils)

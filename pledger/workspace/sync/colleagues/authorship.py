@@ -19,7 +19,8 @@ from ledger.records.record import Record
 from ledger.records.requests import MS_PER_DAY
 from ledger.records.rights import is_kept_by
 from pledger.protocol.messages import ProblemAnswer
-from pledger.protocol.refetch import RecordOrigin, ask_origin
+from pledger.protocol.refetch import ORIGIN, RecordOrigin
+from pledger.protocol.signed_request import Read
 from pledger.workspace.store.from_node.rights import PROVEN_RIGHTS
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
@@ -103,7 +104,7 @@ class ReceivedEntry:
 
 def _fetch_origin(session: Session, record_hash: bytes) -> RecordOrigin:
     try:
-        return session.ask(partial(ask_origin, record_hash))
+        return session.ask(partial(ORIGIN.ask, Read(record_hash)))
     except ProblemAnswer as answer:
         if answer.problem.code != "node.unreadable":
             raise

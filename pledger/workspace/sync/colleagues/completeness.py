@@ -13,7 +13,7 @@ from functools import partial
 from ledger.errors import Malformed, VerificationError
 from ledger.records.rights import is_kept_by
 from pledger.protocol.messages import ProblemAnswer, Unreachable
-from pledger.protocol.refetch import ask_latest
+from pledger.protocol.refetch import LATEST, LatestQuestion
 from pledger.workspace.store.from_node.missing import BACKUP, MISSING, NAMES_ONLY
 from pledger.workspace.sync.colleagues.reading_rights import reading_rights
 from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
@@ -66,7 +66,9 @@ def lacks_latest(session: Session, *, of_all_keys: bool) -> bool:
 
     Colleagues do not send entries that this key may not read, so those count only if ``of_all_keys`` is set.
     """
-    latest = session.ask(partial(ask_latest, session.workspace.settings.unit), LOOK_TIMEOUT_S)
+    latest = session.ask(
+        partial(LATEST.ask, LatestQuestion(session.workspace.settings.unit)), LOOK_TIMEOUT_S
+    ).entries
     return any(
         not (session.outbox.has(entry.entry_id) or session.shared.has(entry.entry_id))
         for entry in latest

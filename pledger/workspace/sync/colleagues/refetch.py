@@ -18,7 +18,8 @@ from pledger.news import News
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.procedures import fetch_receipt
-from pledger.protocol.refetch import ask_copies, ask_origin
+from pledger.protocol.refetch import ORIGIN, ask_copies
+from pledger.protocol.signed_request import Read
 from pledger.protocol.submission import Submission
 from pledger.workspace.store.from_node.hidden import requested_hashes
 from pledger.workspace.store.from_node.missing import MISSING, MissingRecords
@@ -169,7 +170,7 @@ def _fetch_queued(fetched: _Round, round_s: float) -> None:
 
 def fetch_entry(session: Session, entry_id: bytes, record: Record) -> ReceivedEntry:
     """Fetch and check the entry of a record; raise `Malformed` or `VerificationError` for a false answer."""
-    origin = session.ask(partial(ask_origin, record.hash))
+    origin = session.ask(partial(ORIGIN.ask, Read(record.hash)))
     with session.client() as client:
         receipt = client.run(fetch_receipt(entry_id))
     proof, leaf, _ = session.workspace.check_receipt(receipt, entry_id)

@@ -14,7 +14,7 @@ from pledger.i18n import say
 from pledger.news import News
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Unreachable
-from pledger.protocol.refetch import MEANWHILE, Suspects, ask_suspect_acts, ask_suspects
+from pledger.protocol.refetch import MEANWHILE, SUSPECT_ACTS, AboutPupil, Suspects, ask_suspects
 from pledger.workspace.store.from_node.thefts import THEFTS, Thefts, checked_ids
 from pledger.workspace.sync.colleagues.completeness import queue_pupils
 from pledger.workspace.sync.colleagues.names import set_details_back
@@ -118,7 +118,9 @@ def _with_acts(session: Session, thefts: Thefts) -> Thefts:
     with session.screen.progress() as progress:
         for done, pseudonym in enumerate(sorted(asked), start=1):
             try:
-                acts |= {act.id: act for act in session.ask(partial(ask_suspect_acts, pseudonym))}
+                acts |= {
+                    act.id: act for act in session.ask(partial(SUSPECT_ACTS.ask, AboutPupil(pseudonym))).acts
+                }
             except ProblemAnswer as answer:
                 if answer.problem.code != "record.scope":
                     raise

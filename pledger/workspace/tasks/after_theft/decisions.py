@@ -7,20 +7,28 @@ would lose the records that the node no longer accepts as new.
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from ledger.records.record import Record
-from ledger.records.requests import PAPER
 from ledger.records.state import Use
 from ledger.schema.record_types import is_withdrawal
 from ledger.schema.vocabulary import KEY_STOLEN
 from pledger.errors import ListRefused
+from pledger.protocol.for_families import (
+    DISOWN_LINK,
+    END_SLIP,
+    ENTER_FORM,
+    LinkOfPupil,
+    PaperForm,
+    SlipEnding,
+)
 from pledger.protocol.refetch import MEANWHILE, SuspectAct
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.from_node.thefts import note_checked
 from pledger.workspace.sync.colleagues.names import decide_detail
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.after_theft.findings import Choice, Finding, SuspectName, SuspectRecord
-from pledger.workspace.tasks.families.forms import EnteredRequest, disown, disown_link, enter
+from pledger.workspace.tasks.families.forms import EnteredRequest, disown, enter
 from pledger.workspace.tasks.recording.checks import DOUBTS
 from pledger.workspace.tasks.recording.corrections import (
     Batch,
@@ -124,9 +132,9 @@ def _ask_node(session: Session, pupil: Pupil, act: SuspectAct, choice: Choice) -
     """Send the request that a choice needs, if it needs one."""
     match act.sort, choice:
         case "slip" | "own_slip", "undo":
-            return enter(session, pupil, "end_slip", slip=act.slip, reason=KEY_STOLEN)
+            return enter(session, END_SLIP, SlipEnding(pupil.pseudonym, slip=act.slip, reason=KEY_STOLEN))
         case "own_link", "undo":
-            disown_link(session, pupil, act.id)
+            session.ask(partial(DISOWN_LINK.ask, LinkOfPupil(pupil.pseudonym, act.id)))
         case "request", "undo":
             return disown(session, pupil, act.id)
         case ("request" | "waiting", "keep") | ("lifted", "undo"):
@@ -137,13 +145,12 @@ def _ask_node(session: Session, pupil: Pupil, act: SuspectAct, choice: Choice) -
 def _enter_again(session: Session, pupil: Pupil, act: SuspectAct) -> EnteredRequest:
     """Enter a family's request again. If it has no form, or one that is used up, its id stands for a scan."""
     has_form = act.sort != "lifted" and bool(act.scan)
-    return enter(
-        session,
-        pupil,
-        PAPER,
+    form = PaperForm(
+        pupil.pseudonym,
         action=act.action,
         arguments=act.arguments,
         scan=act.scan if has_form else act.id,
         signed_on=act.signed_on if has_form else session.now().date().isoformat(),
         slip=act.slip,
     )
+    return enter(session, ENTER_FORM, form)

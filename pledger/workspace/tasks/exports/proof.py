@@ -13,7 +13,7 @@ from ledger.sentence import Sentence
 from pledger.errors import Undone
 from pledger.i18n import current
 from pledger.news import News
-from pledger.protocol.signed_request import ask_staff
+from pledger.protocol.showing import PROVE, AwardQuestion
 from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.catch_up import require_news
@@ -44,13 +44,12 @@ def save_proof(session: Session, stored: OutboxEntry, record: Record, path: Path
         raise Undone("{problem}", reason)
     assert stored.receipt is not None
     receipt, _, _ = session.workspace.check_receipt(stored.receipt, stored.entry_id)
-    answer = session.ask(partial(ask_staff, "prove", {"record": record.hash, "lang": current()}))
-    signed = str(answer["file"])
-    plain = make_record_proof(receipt, record, stored.hashes(), answer.get("scope"))
-    text = signed or award_text(proof_document(plain))
+    answer = session.ask(partial(PROVE.ask, AwardQuestion(record.hash, current())))
+    plain = make_record_proof(receipt, record, stored.hashes(), answer.scope or None)
+    text = answer.file or award_text(proof_document(plain))
     hand_out(session, RecordFile(data=text.encode(), hashes=[record.hash]), path)
     tell_if_vote_needed(session, [record])
-    return bool(signed)
+    return bool(answer.file)
 
 
 def tell_if_vote_needed(session: Session, records: Iterable[Record]) -> None:

@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from ledger.codec import typed
 from ledger.log.layout import Progress
 from ledger.proofs.record_proof import make_record_proof
 from ledger.proofs.sample import RECORDS_MAX, Content, format_sample
@@ -24,8 +23,7 @@ from ledger.sentence import Sentence
 from ledger.verify.ledger import quiet
 from pledger.errors import INVALID, CellProblem, NoSample, Usage
 from pledger.i18n import say
-from pledger.protocol.sample import ASKED_MAX, SampleAnswer
-from pledger.protocol.signed_request import ask_staff
+from pledger.protocol.showing import ASKED_MAX, SAMPLE, SampleQuestion
 from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.history import History
 from pledger.workspace.store.outbox import OutboxEntry
@@ -130,7 +128,7 @@ def _ask_node(session: Session, hashes: Sequence[bytes], progress: Progress) -> 
     for start in range(0, len(hashes), ASKED_MAX):
         progress(say("Asking the node"), start, len(hashes))
         asked = hashes[start : start + ASKED_MAX]
-        scopes = typed(SampleAnswer, session.ask(partial(ask_staff, "sample", {"records": asked})), "sample")
+        scopes = session.ask(partial(SAMPLE.ask, SampleQuestion(list(asked))))
         yield from (pair for pair in scopes.shown if pair[0] in asked)
 
 

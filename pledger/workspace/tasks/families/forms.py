@@ -12,10 +12,9 @@ from typing import Any
 
 from ledger.errors import Malformed
 from ledger.records.erasure import dropped_slip_events, slip_event
-from ledger.records.paper import CONFIRM, NUMBER_DIGITS, pseudonym_of
+from ledger.records.paper import NUMBER_DIGITS, pseudonym_of
 from ledger.records.record import parse_pair
 from ledger.records.requests import (
-    DISOWN,
     PAPER,
     Envelope,
     envelope_of,
@@ -30,7 +29,22 @@ from ledger.schema.record_types import RecordSchema
 from ledger.schema.vocabulary import PURPOSES
 from ledger.sentence import Sentence, joined
 from pledger.errors import Usage
-from pledger.protocol.signed_request import OfStaff, ask_staff
+from pledger.protocol.for_families import (
+    COUNTERSIGN,
+    DISOWN_REQUEST,
+    FAMILY_OVERVIEW,
+    FIND_WAITING,
+    Confirmation,
+    Disowning,
+    Entered,
+    FamilyOverview,
+    ForFamily,
+    SlipEnding,
+    Waiting,
+    WaitingQuestion,
+)
+from pledger.protocol.resend import RESUME_FOR, ResumeFor, SharedItem
+from pledger.protocol.signed_request import StaffAction
 from pledger.spoken import grouped, text
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.from_node.hidden import note_slip_events
@@ -79,42 +93,35 @@ class UnconfirmedRequest:
     """The colleague's signed request; None for a misfiled record."""
 
 
-def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
-    """Send a family's request from a paper form to the node.
-
-    ``name`` names the request, such as "erase". Raises `ProblemAnswer` if the node refuses.
-    """
-    arguments["pseudonym"] = pupil.pseudonym
-    action = OfStaff(name=name, arguments=arguments)
-    answer = session.ask(partial(ask_and_keep, session.store, action, None))
+def enter[Question: ForFamily](
+    session: Session, action: StaffAction[Question, Entered], question: Question
+) -> EnteredRequest:
+    """Send a paper form, a new slip or the end of a slip to the node; raise `ProblemAnswer` if it refuses."""
+    answer = session.ask(partial(ask_and_keep, session.store, action, question, None))
     now_ms = session.author().now_ms
-    match name, answer:
-        case "end_slip", {"dropped": {"key": bytes(key)} as dropped} if slip_id(key) == arguments["slip"]:
+    dropped = answer.dropped or {}
+    match question, dropped:
+        case SlipEnding(slip=slip), {"key": bytes(key)} if slip_id(key) == slip:
             note_slip_events(session.store, dropped_slip_events(dropped, now_ms))
             return EnteredRequest()
     entered = _parse_answer(answer)
-    if event := slip_event(name, arguments, now_ms):
+    if event := slip_event(action.name, action.request(question).arguments, now_ms):
         note_slip_events(session.store, [event])
     return entered
 
 
 def disown(session: Session, pupil: Pupil, act: bytes) -> EnteredRequest:
     """End a family's request that rests on a stolen key. If the node loses that, it is suspect again."""
-    return _parse_answer(_ask(session, DISOWN, pseudonym=pupil.pseudonym, record=act))
-
-
-def disown_link(session: Session, pupil: Pupil, key: bytes) -> None:
-    """End a certificate that staff made between a theft and its report, unless it has ended already."""
-    _ask(session, "disown_link", pseudonym=pupil.pseudonym, key=key)
+    return _parse_answer(session.ask(partial(DISOWN_REQUEST.ask, Disowning(pupil.pseudonym, act))))
 
 
 def countersign(session: Session, waiting: UnconfirmedRequest) -> EnteredRequest:
     """Confirm a colleague's request as the second member of staff."""
     first = waiting.request
+    question = Confirmation(waiting.id)
     if first is None:
-        return _parse_answer(_ask(session, CONFIRM, request=waiting.id))
-    action = OfStaff(name=CONFIRM, arguments={"request": waiting.id})
-    entered = _parse_answer(session.ask(partial(ask_and_keep, session.store, action, first)))
+        return _parse_answer(session.ask(partial(COUNTERSIGN.ask, question)))
+    entered = _parse_answer(session.ask(partial(ask_and_keep, session.store, COUNTERSIGN, question, first)))
     if event := slip_event(first.name, first.arguments, first.created_ms):
         note_slip_events(session.store, [event])
     return entered
@@ -126,10 +133,8 @@ def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
     The node could invent a request. Therefore the signature of the colleague is checked. Raises `Malformed`
     for an invalid answer.
     """
-    match _ask(session, "waiting", number=number):
-        case {"request": [bytes(raw), bytes(signature)], "until": str(), **rest} if set(rest) <= {
-            "taken_back"
-        }:
+    match session.ask(partial(FIND_WAITING.ask, WaitingQuestion(number))):
+        case Waiting(request=(raw, signature), taken_back=parts):
             request = parse_envelope(raw, signature)
             request.check()
             _check_kinds(request, session.workspace.record_schema())
@@ -140,13 +145,14 @@ def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
                 titles = session.workspace.agency_titles()
                 wish = describe_request(request, titles)
                 if arguments.get("action") == "withdraw":
-                    wish = joined(" ", [wish, _describe_taken_back(request, rest.get("taken_back"), titles)])
-                    form["objected"] = parse_pair(rest["taken_back"]).fields.get("target", "")
+                    taken_back = list(parts or ())
+                    wish = joined(" ", [wish, _describe_taken_back(request, taken_back, titles)])
+                    form["objected"] = parse_pair(taken_back).fields.get("target", "")
                 return UnconfirmedRequest(
                     id=request.id, pseudonym=pseudonym, wish=wish, request=request, **form
                 )
-        case {"misfiled": bytes(withdrawal), "pseudonym": bytes(pseudonym), "kind": str(kind), **rest} if (
-            not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
+        case Waiting(misfiled=withdrawal, pseudonym=pseudonym, kind=kind) if (
+            kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
         ):
             title = Sentence(text("title", kind) or kind)
             wish = Sentence("Destroy a record that a colleague entered for the wrong person: {kind}", title)
@@ -156,14 +162,15 @@ def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
     )
 
 
-def family_of(session: Session, pupil: Pupil) -> dict[str, Any]:
+def family_of(session: Session, pupil: Pupil) -> FamilyOverview:
     """Fetch the requests (``acts``) and access ``slips`` of a pupil's family. The family sees this query."""
-    return _ask(session, "family", pseudonym=pupil.pseudonym)
+    return session.ask(partial(FAMILY_OVERVIEW.ask, ForFamily(pupil.pseudonym)))
 
 
-def resume_for(session: Session, pupil: Pupil, loss: bytes, items: list[object]) -> None:
+def resume_for(session: Session, pupil: Pupil, loss: bytes, items: list[Any]) -> None:
     """Confirm some of the certificates and paper shares that `family_of` has listed as paused by ``loss``."""
-    _ask(session, "resume_for", pseudonym=pupil.pseudonym, loss=loss, items=items)
+    question = ResumeFor(pseudonym=pupil.pseudonym, loss=loss, items=tuple(SharedItem(*one) for one in items))
+    session.ask(partial(RESUME_FOR.ask, question))
 
 
 def find_slip(session: Session, pupil: Pupil, number: str) -> str:
@@ -173,7 +180,7 @@ def find_slip(session: Session, pupil: Pupil, number: str) -> str:
     """
     if not number:
         return ""
-    slips = (slip for slip in family_of(session, pupil)["slips"] if not slip["is_ended"])
+    slips = (slip for slip in family_of(session, pupil).slips if not slip["is_ended"])
     ids = [str(slip["slip"]) for slip in slips if slip_number(slip["slip"]) == "".join(number.split())]
     if len(ids) != 1:
         raise Usage(
@@ -346,15 +353,10 @@ def _check_kinds(request: Envelope, record_schema: RecordSchema) -> None:
             )
 
 
-def _ask(session: Session, name: str, **arguments: Any) -> dict[str, Any]:
-    return session.ask(lambda asker: ask_staff(name, arguments, asker))
-
-
-def _parse_answer(answer: dict[str, Any]) -> EnteredRequest:
-    """Parse the node's answer: the new record's hash, or a number to confirm; else raise `Malformed`."""
-    match answer:
-        case {"record": bytes(record), **rest} if not rest:
-            return EnteredRequest(record=record)
-        case {"waits": bytes(request), "until": str(until), **rest} if not rest:
-            return EnteredRequest(number=request.hex()[:NUMBER_DIGITS], until=until)
+def _parse_answer(answer: Entered) -> EnteredRequest:
+    """Return the new record's hash, or the number to confirm; raise `Malformed` if the answer has neither."""
+    if answer.record:
+        return EnteredRequest(record=answer.record)
+    if answer.waits:
+        return EnteredRequest(number=answer.waits.hex()[:NUMBER_DIGITS], until=answer.until)
     raise Malformed("invalid answer to a request entered for a family: expected {record} or {until, waits}")

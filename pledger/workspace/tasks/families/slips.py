@@ -10,6 +10,7 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
+from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -30,7 +31,8 @@ from ledger.records.slip import (
 from pledger.client.networks import is_on_loopback
 from pledger.drafts.rows import Draft, make_records
 from pledger.errors import Usage
-from pledger.protocol.signed_request import ask_staff
+from pledger.protocol.for_families import ADD_SLIP, END_SLIP, NewSlip, SlipEnding
+from pledger.protocol.showing import MAKE_CERTIFICATE, CertificateTerms
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.from_node.missing import MISSING
@@ -148,16 +150,22 @@ def _drafts(session: Session, slips: Sequence[Slip]) -> list[Draft]:
 
 
 def _ask_colleague(session: Session, slip: Slip) -> Slip:
-    details = {"holder": slip.holder, "scope": slip.scope, "who": _name_hash(slip)}
-    key = slip_key(slip.seed).public_key
-    entered = enter(session, slip.pupil, "slip", key=key, slip_signature=_signature(slip), **details)
+    question = NewSlip(
+        slip.pupil.pseudonym,
+        key=slip_key(slip.seed).public_key,
+        slip_signature=_signature(slip),
+        holder=slip.holder,
+        scope=slip.scope,
+        who=_name_hash(slip),
+    )
+    entered = enter(session, ADD_SLIP, question)
     note_slips(session.store, OPENED, [slip.pupil.slip])
     return replace(slip, entered=entered)
 
 
 def cancel_slip(session: Session, pupil: Pupil, slip: Mapping[str, Any], why: str) -> None:
     """Cancel a slip that `family_of` has listed. ``why`` is a key of `ENDED`."""
-    enter(session, pupil, "end_slip", slip=slip["slip"], reason=ENDED[why])
+    enter(session, END_SLIP, SlipEnding(pupil.pseudonym, slip=slip["slip"], reason=ENDED[why]))
     if why != "court":
         note_slips(session.store, CANCELLED, [slip["number"]])
 
@@ -168,7 +176,7 @@ def cancel_unprinted(session: Session) -> None:
         return
     for pupil in sorted(session.register.pupils.values(), key=lambda pupil: pupil.pseudonym):
         if any(movement.facts.get("slip") in unprinted for movement in pupil.movements):
-            for slip in family_of(session, pupil)["slips"]:
+            for slip in family_of(session, pupil).slips:
                 if slip["number"] in unprinted and slip["state"] == "ready":
                     cancel_slip(session, pupil, slip, "lost")
                 elif slip["state"] == "opened":
@@ -195,15 +203,15 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
     name_secret = os.urandom(SECRET_BYTES)
     link = link_key(secret).public_key
     beyond = session.now().date() + timedelta(days=CERTIFICATE_DAYS + 1)
-    terms = {
-        "pseudonym": pupil.pseudonym,
-        "key": link,
-        "who": name_hash(pupil.name, name_secret),
-        "sealed_name": seal_name(link, pupil.name, name_secret),
-        "records": b"".join(records),
-        "until": day_number(beyond.replace(day=1)) - 1,
-    }
-    session.ask(lambda asker: ask_staff("certificate", terms, asker))
+    terms = CertificateTerms(
+        pseudonym=pupil.pseudonym,
+        key=link,
+        who=name_hash(pupil.name, name_secret),
+        sealed_name=seal_name(link, pupil.name, name_secret),
+        records=b"".join(records),
+        until=day_number(beyond.replace(day=1)) - 1,
+    )
+    session.ask(partial(MAKE_CERTIFICATE.ask, terms))
     return f"{address}{CERTIFICATE_PAGE}#{secret.hex()}"
 
 

@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Literal, NamedTuple
 
-from ledger.codec import Hash, MapForm, typed
 from ledger.errors import VerificationError
 from ledger.records.record import Record, parse_record
 from ledger.records.state import RecordState, names_of
-from pledger.protocol.signed_request import ask_staff
+from pledger.protocol.refetch import AboutPupil
+from pledger.protocol.showing import PORTFOLIO
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.from_node.lookups import LISTED
 from pledger.workspace.store.outbox import OutboxEntry
@@ -64,12 +64,6 @@ class _Place(NamedTuple):
     delivered: Delivered
 
 
-class _PortfolioAnswer(MapForm, frozen=True):
-    records: list[tuple[bytes, bytes, Hash, Hash]]
-    """Owner part, shown part, id of the entry, and key of the entry's author."""
-    objected: list[Hash]
-
-
 def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
     """Return the live records of a pupil that this key may read, by school year and hour of receipt.
 
@@ -83,8 +77,7 @@ def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
     history = session.history()
     found = list[tuple[Record, bytes, bytes]]()
     for pseudonym in pseudonyms:
-        value = session.ask(partial(ask_staff, "portfolio", {"pseudonym": pseudonym}))
-        answer = typed(_PortfolioAnswer, value, "portfolio")
+        answer = session.ask(partial(PORTFOLIO.ask, AboutPupil(pseudonym)))
         history.note_flag(RecordState.OBJECTED, answer.objected)
         for owner_part, shown_part, entry_id, author in answer.records:
             record = parse_record(owner_part, shown_part)

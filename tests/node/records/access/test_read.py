@@ -25,13 +25,14 @@ from node.store.lease import Lease
 from node.store.sqlite import SqliteDatabase
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument, parse_problem
-from pledger.protocol.signed_request import Read, ask_read, ask_staff
+from pledger.protocol.signed_request import READ, Read, ask_read
 from tests import clock
 from tests.simulator.rereading import Tree
 from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark
 from tests.support.canaries import forms
 from tests.support.memory_ledger import HOUR, key, portfolio_of, record, seed
 from tests.support.operator_commands import accept
+from tests.support.raw_requests import ask_staff
 from tests.support.school import ANNA, BORIS
 from tests.support.staff_requests import HOUR_MS, NOW_MS, LocalAgency, Person
 
@@ -177,7 +178,7 @@ def test_a_clock_set_back_by_a_day_does_not_stop_the_entries(local: WatchedAgenc
 def test_an_overtaken_process_shows_nothing(local: WatchedAgency) -> None:
     """The access record of an overtaken process would never reach the log."""
     parts = local.node.records.requests
-    asked = local.person().sign(Read(record=ANNA[2].hash))
+    asked = local.person().sign(READ.request(Read(ANNA[2].hash)))
     author = local.node.records.requests._staff(asked.key, HOUR // 24)
     assert parts.reading.read(asked, author, ANNA[2].hash, HOUR) is not None
     with SqliteDatabase(local.agency.log_path, [lease.SCHEMA]) as other:
@@ -198,7 +199,7 @@ def test_nothing_is_shown_if_the_journal_cannot_be_written(
     for name in ("add", "count_unknown"):
         monkeypatch.setattr(AccessJournal, name, full)
     for record_hash in (ANNA[2].hash, seed("nothing")):
-        answer = local.person().post(local.person().sign(Read(record=record_hash)))
+        answer = local.person().post(local.person().sign(READ.request(Read(record_hash))))
         assert answer.status == 503 and ANNA[2].shown_part not in answer.body
 
 

@@ -10,7 +10,7 @@ from node.records.access.portfolios import Portfolios
 from node.records.store import erased_entries
 from node.records.sync.staff_questions import StaffQuestions
 from pledger.protocol import signed_request
-from pledger.protocol.signed_request import NewsCursor, PortfolioNews, ask_news
+from pledger.protocol.signed_request import NewsCursor, PortfolioNews, ask_news, ids_in
 from tests.support.agencies import mark
 from tests.support.memory_ledger import portfolio_of, seed
 from tests.support.school import ANNA, Parent, School
@@ -40,7 +40,7 @@ class Listener:
         self.asked = []
 
         def noted(router, author, news, day):
-            self.asked.append(set(news.entries))
+            self.asked.append(set(ids_in(news.entries)))
             return answer(router, author, news, day)
 
         with pytest.MonkeyPatch.context() as patch:

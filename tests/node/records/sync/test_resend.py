@@ -21,9 +21,9 @@ from node.admin.folder.cards import CardChanges, next_card
 from node.directory.banned_keys import ban_keys
 from node.records.family.paper import DAYS_TO_RESEND
 from node.records.store.losses import Loss
+from pledger.protocol.resend import SLIPS, SlipsQuestion
 from pledger.protocol.signed_request import OfStaff, ask_erasure_proofs, ask_news
 from pledger.protocol.submission import Submission
-from pledger.workspace.sync.resend import ask_slips
 from tests.support.agencies import mark
 from tests.support.memory_ledger import DAY, HOUR, key, record, seed
 from tests.support.resending import confirmation, form, own_proof, resend, say_resent, send_proof, sent
@@ -336,7 +336,7 @@ def test_a_forgotten_erasure_is_hidden_until_the_school_has_caught_up_and_then_r
     if ending == "resent":
         say_resent(clerk)
     if ending == "list of slips":
-        slips = clerk.run(ask_slips("school-1", clerk.asker()))
+        slips = clerk.run(SLIPS.ask(SlipsQuestion("school-1"), clerk.asker()))
         for staff in (clerk, deputy):
             staff.ask("confirm_slips", school="school-1", digest=slips.digest)
     assert story.mark_state == "erased"

@@ -9,7 +9,7 @@ import pytest
 from ledger.errors import Conflict, Malformed
 from pledger.errors import DamagedWorkspace
 from pledger.workspace.model.pupil import Movement
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedValue
 from pledger.workspace.store.register import (
     RECENT_MAX,
     REGISTER_TABLES,
@@ -164,7 +164,9 @@ def test_a_newcomer_s_old_name_is_in_no_row_after_a_change(tmp_path: Path) -> No
     write_register(store, register(1))
     known = write_register(store, enrolled(read_register(store), 1))
     write_register(store, known.knowing([replace(known.pupils["7a-01"], name="Иной")]))
-    rows = [line for table in REGISTER_TABLES for line in SealedValue(table, list).read(store)]
+    rows = [
+        line for table in REGISTER_TABLES for line in SealedValue(table, list, Backup.AT_ONCE).read(store)
+    ]
     assert [line["name"] for line in rows] == [NAMES[0], "Иной"]
 
 

@@ -14,9 +14,8 @@ import pledger
 from ledger.origin import Place
 from node.directory.rosters import save_roster
 from node.records.actions import DIGEST_OF
-from node.records.sync.staff_questions import StaffQuestions
 from pledger.protocol.messages import NoConnection, Unreachable
-from pledger.protocol.signed_request import Digest
+from pledger.protocol.signed_request import Digest, StaffAction
 from pledger.workspace.store.from_node.bookmark import Bookmark, write_bookmark
 from pledger.workspace.store.from_node.hidden import ERASURE_NEWS, HIDDEN
 from pledger.workspace.store.from_node.objections import OBJECTIONS
@@ -342,12 +341,12 @@ def test_a_damaged_bookmark_costs_a_full_catch_up(clerk: Clerk, program: Program
 def test_a_node_that_cannot_tell_what_was_replaced_confirms_nothing(
     clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    news = StaffQuestions.news
+    value_of = StaffAction.value_of
 
     def older_news(*arguments: Any) -> dict[str, Any]:
-        return {name: value for name, value in news(*arguments).items() if name != "replacing"}
+        return {name: value for name, value in value_of(*arguments).items() if name != "replacing"}
 
-    monkeypatch.setattr(StaffQuestions, "news", older_news)
+    monkeypatch.setattr(StaffAction, "value_of", older_news)
     write_bookmark(clerk.store, Bookmark())
     for _ in range(2):
         with at_work(clerk) as session, pytest.raises(Unreachable, match="nothing was handed out"):

@@ -4,7 +4,6 @@ import os
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -17,6 +16,7 @@ from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.proof import TlogProof, format_proof
 from node.records.access.refetch import Refetch
+from pledger.protocol.refetch import RecordOrigin
 from pledger.protocol.submission import Submission
 from pledger.workspace.model.pupil import enrolled_by_two
 from pledger.workspace.store.local.colleagues import Terms, read_colleagues, set_folder, write_colleagues
@@ -250,11 +250,11 @@ def test_a_colleague_with_a_log_key_plants_nothing(clerk: Clerk, colleague: Cler
     honest_origin = Refetch.origin
 
     def take(invented: Record, by: str, *, is_signed: bool = True) -> int:
-        def origin(self: Refetch, asker: Author, _: bytes) -> dict[str, Any]:
+        def origin(self: Refetch, asker: Author, _: bytes) -> RecordOrigin | None:
             answer = honest_origin(self, asker, true.records[0].hash)
             grants = self.staff_keys.grants_at(key(by).public_key, {UNIT})
             leaves = [[self.sequencer.leaf_at(placed.place).raw, scope] for placed, scope in grants]
-            return {**(answer or {}), "grants": leaves}
+            return answer and RecordOrigin(answer.padding_seed, answer.hashes, tuple(leaves), answer.cards)
 
         file = ColleagueFile(entries=(with_forged_receipt(true, invented, by, is_signed=is_signed),))
         with at_work(colleague) as session, pytest.MonkeyPatch.context() as patch:

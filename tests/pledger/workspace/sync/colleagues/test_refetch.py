@@ -17,7 +17,8 @@ from ledger.records.record import Record, parse_record
 from ledger.records.state import Use
 from node.records.access.refetch import Refetch
 from pledger.protocol.messages import ProblemAnswer
-from pledger.protocol.refetch import ask_copies, ask_latest, ask_origin
+from pledger.protocol.refetch import LATEST, ORIGIN, LatestQuestion, ask_copies
+from pledger.protocol.signed_request import Read, StaffAction
 from pledger.workspace.backup.save import count_unsaved_names
 from pledger.workspace.store.encrypted import SealedValue
 from pledger.workspace.store.from_node.hidden import HIDDEN
@@ -242,9 +243,9 @@ def test_a_key_gets_only_what_it_may_read(clerk: Clerk, family: HeldSlip) -> Non
             for school in (UNIT, "school-2"):
                 assert not session.ask(partial(ask_copies, school, mark.pseudonym, ())).records
             with pytest.raises(ProblemAnswer):
-                session.ask(partial(ask_origin, award.hash))
+                session.ask(partial(ORIGIN.ask, Read(award.hash)))
     with at_work(stranger) as session:
-        assert not session.ask(partial(ask_latest, UNIT))
+        assert not session.ask(partial(LATEST.ask, LatestQuestion(UNIT))).entries
     assert len(family.ask("see")["looks"]) == 1
 
 
@@ -289,9 +290,14 @@ def test_fetched_records_are_destroyed_on_proof_like_all_others(
 @contextmanager
 def changed(action: str, change: Callable[[dict[str, Any]], dict[str, Any]]) -> Iterator[None]:
     """Let the node change its answers to an action."""
-    honest = getattr(Refetch, action)
+    honest = StaffAction.value_of
+
+    def value_of(asked: StaffAction, answer: Any) -> dict[str, Any]:
+        value = honest(asked, answer)
+        return value | change(value) if asked.name == action else value
+
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Refetch, action, lambda *given: (answer := honest(*given)) and answer | change(answer))
+        patch.setattr(StaffAction, "value_of", value_of)
         yield
 
 
@@ -354,5 +360,5 @@ def test_a_lying_node_plants_no_record(clerk: Clerk) -> None:
 
 def test_the_missing_records_that_release_0_5_0_has_stored_are_read(clerk: Clerk) -> None:
     stored = {"queued": [b"pupil"], "is_node_too_old": True}
-    SealedValue(MISSING.name, dict).write(clerk.store, stored)
+    SealedValue(MISSING.name, dict, MISSING.backup).write(clerk.store, stored)
     assert MISSING.read(clerk.store) == MissingRecords(queued=frozenset({b"pupil"}))

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from ledger import codec
 from pledger.workspace.model.local_ids import with_id_holders
 from pledger.workspace.model.pupil import TEXT_MAX, Movement, Pupil, earlier_stays, enrolled_by_two
-from pledger.workspace.store.encrypted import SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedValue
 from pledger.workspace.store.register import Register, merge_pupils, read_register
 from pledger.workspace.sync.colleagues.file import ColleagueFile, open_colleague_file, seal_colleague_file
 from pledger.workspace.sync.colleagues.merge import take_missing
@@ -135,7 +135,7 @@ def test_facts_decide_whether_an_old_line_is_a_former_stay(
 def test_old_registers_and_files_get_the_fields_when_they_are_read(tmp_path: Path) -> None:
     old = of_old_release([stay(FORMER, left=LAST_DAY), stay("Storey", since=BACK), stay("Storey-2")])
     store = store_in(tmp_path)
-    SealedValue("register", list).write(store, old)
+    SealedValue("register", list, Backup.AT_ONCE).write(store, old)
     pupils = read_register(store).pupils
     assert earlier_stays(pupils, pupils["Storey"]) == [pupils[FORMER]]
     assert enrolled_by_two(pupils) == [(pupils["Storey"], pupils["Storey-2"])]
