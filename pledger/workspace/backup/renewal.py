@@ -146,7 +146,9 @@ class _Renewal:
 
     def run(self) -> RenewalState:
         """Write and delete what is necessary, and return the new state."""
-        session, listing, before = self.session, self.listing, self.before
+        session = self.session
+        listing = self.listing
+        before = self.before
         if max(listing.backups, default=0) > before.number:
             raise Conflict(
                 "{path} has a newer backup that your key made in another workspace: restore it here first",

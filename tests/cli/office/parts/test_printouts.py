@@ -12,6 +12,7 @@ from cli.office.parts.printouts import PrintedSheet, blank_form, slip_sheet, wis
 from cli.office.web.render import draw
 from ledger.errors import Malformed
 from ledger.records.requests import PAPER, Envelope
+from pledger.protocol.for_families import FIND_WAITING
 from pledger.protocol.organisation import Organisation
 from pledger.protocol.signed_request import OfStaff, sign_request
 from pledger.workspace.model.pupil import Pupil
@@ -52,7 +53,10 @@ def session_with(answer: object = None, unit: str = "school-1") -> Session:
     workspace = SimpleNamespace(settings=settings, record_schema=lambda: RECORD_SCHEMA, agency_titles=dict)
     now = datetime.datetime(2026, 9, 1, tzinfo=datetime.UTC)
     return cast(
-        Session, SimpleNamespace(ask=lambda _: answer, store=None, workspace=workspace, now=lambda: now)
+        Session,
+        SimpleNamespace(
+            ask=lambda _: FIND_WAITING.answer_in(answer), store=None, workspace=workspace, now=lambda: now
+        ),
     )
 
 

@@ -6,14 +6,14 @@ from pathlib import Path
 import pytest
 
 from pledger.errors import DamagedWorkspace
-from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
+from pledger.workspace.store.encrypted import Backup, SealedStore, SealedTable, SealedValue
 from tests.support.damaged_bytes import extended, flipped, truncated
 from tests.support.memory_ledger import key
 from tests.support.staff_workspace import store_in
 
-MARKS = SealedTable("marks", str, str)
-REMARKS = SealedTable("remarks", str, str)
-NAMES = SealedValue("names", frozenset[str])
+MARKS = SealedTable("marks", str, str, Backup.WITH_RECORDS)
+REMARKS = SealedTable("remarks", str, str, Backup.WITH_RECORDS)
+NAMES = SealedValue("names", frozenset[str], Backup.WITH_RECORDS)
 ROWS = {f"Д'Артаньян {number}": f"отлично {number}" for number in range(35)}
 
 
