@@ -26,6 +26,8 @@ _STARTING = ("empty", "peers_silent")
 
 def await_node_of(session: Session) -> None:
     """Run `await_own_node`, unless the node gives its digest, which the session needs anyway."""
+    if session.is_offline:
+        return
     if session.workspace.settings.has_own_node and session.digest is None:
         with suppress(Unreachable):
             session.note_digest(session.fetch_digest())

@@ -16,6 +16,7 @@ from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.pupils.class_moves import UNUSUAL_MOVE, draft_move, is_unusual
 from pledger.workspace.tasks.pupils.enrolment import draft_leaving
 from pledger.workspace.tasks.recording.checks import PUPIL_LEFT
+from pledger.workspace.tasks.recording.submit import current_writer
 
 
 class Drafted(NamedTuple):
@@ -36,7 +37,7 @@ def draft_moves(
 ) -> Drafted:
     """Draft each pupil's enrolment in a class from ``day`` (ISO) on; raise as `draft_move`."""
     drafted = Drafted([], [])
-    writer = session.writer()
+    writer = current_writer(session)
     for row, pupil in _known_pupils(session, local_ids, drafted.problems):
         since = pupil.enrolment.day if pupil.enrolment else ""
         if (loose(pupil.class_name), pupil.level, since) == (loose(class_name), level, day):
@@ -63,7 +64,7 @@ def draft_moves(
 def draft_leavings(session: Session, local_ids: Sequence[str], exit_type: str, day: str) -> Drafted:
     """Draft each pupil's leaving on ``day`` (ISO). Raises `ListRefused` for an invalid value."""
     drafted = Drafted([], [])
-    writer = session.writer()
+    writer = current_writer(session)
     for row, pupil in _known_pupils(session, local_ids, drafted.problems):
         if not pupil.left:
             draft = draft_leaving(writer, pupil, {"exit_type": exit_type, "date": day})

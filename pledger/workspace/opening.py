@@ -35,6 +35,7 @@ def hold_session(
     lock_timeout_s: float = LOCK_TIMEOUT_S,
     deferred: Set[NewsCode] = frozenset(),
     store: SealedStore | None = None,
+    is_offline: bool = False,
 ) -> Iterator[Session]:
     """Lock a workspace and yield it as a `Session`. However the block ends, the backup is renewed.
 
@@ -48,7 +49,11 @@ def hold_session(
     """
     with workspace.locked(lock_timeout_s), kept_open(workspace.database_path):
         session = session_of(workspace, signer, screen, now, cancel, deferred=deferred, store=store)
-        with kept_connected(session), using_titles(ledger_titles(session.record_schema)):
+        with (
+            kept_connected(session),
+            session.offline(when=is_offline),
+            using_titles(ledger_titles(session.record_schema)),
+        ):
             _tell_unread_news(session, screen, deferred)
             pupils_before = len(session.register.pupils)
             try:

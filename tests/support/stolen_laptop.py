@@ -48,8 +48,8 @@ class School:
     def forge(self, *records: Record) -> None:
         """Sign any records in one entry with the laptop's key."""
         with at_work(self.laptop) as session:
-            entries = sign_entries(session, records, [""] * len(records), offline=False)
-            assert not submit_entries(session, entries, offline=False).is_refused
+            entries = sign_entries(session, records, [""] * len(records))
+            assert not submit_entries(session, entries).is_refused
 
     def marks(self) -> list[tuple[str, str]]:
         """Return subject and value of the live marks on the clerk's computer."""

@@ -28,7 +28,7 @@ def _table_of(differences: Sequence[Difference]) -> Table:
 
 
 def correct_and_report(
-    session: Session, differences: Sequence[Difference], *, dry_run: bool, yes: bool, offline: bool
+    session: Session, differences: Sequence[Difference], *, dry_run: bool, yes: bool
 ) -> None:
     """Correct all differences after a confirmation, and end the command. No new record is signed."""
     count = len(differences)
@@ -38,13 +38,13 @@ def correct_and_report(
         shown: Part = (
             table if differences else say("The file has no rows that would correct an existing record.")
         )
-        answer = answer_of(SubmitResult() if dry_run or offline else send_earlier(session))
+        answer = answer_of(SubmitResult() if dry_run else send_earlier(session))
         parts = (shown, say("Nothing was signed."), *answer.parts, rest)
         output.show_answer(replace(answer, parts=parts), differences=count)
         return
     question = say("Correct {count} record?", count, plural="Correct {count} records?")
     if not (yes or output.ask_yes(question, table)):
         raise Undone("not confirmed: nothing was signed")
-    answer = answer_of(correct_differences(session, differences, offline=offline))
+    answer = answer_of(correct_differences(session, differences))
     parts = (*([table] if yes else []), *answer.parts, rest)
     output.show_answer(replace(answer, parts=parts), differences=count)

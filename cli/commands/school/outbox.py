@@ -121,7 +121,6 @@ def send_command(
     signer = unlock_workspace(workspace, passphrase_file)
     if skip_bad:
         with hold_session(workspace, signer, output, now) as session:
-            catch_up(session)
             for name in named:
                 sign_rest(session, session.outbox.find(name, _refused_entries(session.outbox))[0])
     attempt = _try_to_send(workspace, signer, again=again, named=named)

@@ -1,6 +1,5 @@
 """Finds and describes the records and entries that a workspace has."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -20,9 +19,10 @@ from ledger.records.state import names_of
 from ledger.tlog.proof import TlogProof
 from pledger.i18n import say, say_word, translated
 from pledger.workspace.store.folder import WorkspaceFolder
+from pledger.workspace.store.history import History
 from pledger.workspace.store.outbox import OutboxEntry
-from pledger.workspace.sync.catch_up import catch_up_to_read
 from pledger.workspace.sync.session import Session
+from pledger.workspace.tasks.reading import view_to_read
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,11 +62,10 @@ class CheckedReceipt:
 def describe_own(session: Session, name: str) -> Answer:
     """Describe the record or entry whose id starts with ``name``, and check its receipt."""
     update_receipts(session)
-    catch_up_to_read(session)
-    stored, record = find_own(session, name, session.history().entries_about(name))
+    history = view_to_read(session).history
+    stored, record = find_own(session, history, name)
     receipt = None if stored.receipt is None else checked_receipt(stored, session.workspace)
     shown = [record] if record else stored.records
-    history = session.history()
     records = list[dict[str, Any]]()
     lines = list[str]()
     for one in shown:
@@ -105,14 +104,11 @@ def checked_receipt(stored: OutboxEntry, workspace: WorkspaceFolder) -> CheckedR
     )
 
 
-def find_own(
-    session: Session, prefix: str, among: Sequence[OutboxEntry] | None = None
-) -> tuple[OutboxEntry, Record | None]:
+def find_own(session: Session, history: History, prefix: str) -> tuple[OutboxEntry, Record | None]:
     """Return the entry or record whose hash starts with ``prefix``, even if its content is withheld."""
-    history = session.history()
     if len(empty := [pair for pair in history.named(prefix, with_hidden=True) if not pair[1].fields]) == 1:
         return empty[0]
-    entries = session.outbox.about([prefix]) if among is None else among
+    entries = history.entries_about(prefix)
     if not all(history.shows(stored.state) for stored in entries):
         history.check_key()
     return session.outbox.find(prefix, entries)

@@ -101,10 +101,10 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     if not child.is_chosen:
         why = "" if child.is_numbered else child.text  # this form saves no number of a known pupil
         return refuse(why or say("{name} is enrolled already.", child.pupil.name))
-    plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
+    plan = make_plan(session, enrolment.drafts, enrolment.problems, again=True)
     if plan.problems:
         return refuse(*map(problem_line, plan.problems))
-    sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
+    sign = partial(record_enrolment, enrolment=enrolment, plan=plan)
     return propose(office, session, shown, plan.records, sign, rows=[*_rows_to_confirm(office, child, level)])
 
 
@@ -341,7 +341,7 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
     def sign(session: Session) -> SubmitResult:
         if (owner := session.register.pupils.get(pupil.local_id, pupil)).pseudonym != pupil.pseudonym:
             raise Usage(NUMBER_TAKEN, local_id=pupil.local_id, name=owner.name)
-        result = record_plan(session, plan, named=named, offline=False)
+        result = record_plan(session, plan, named=named)
         if details and not result.is_refused:
             session.store_names(pupil)
         return result

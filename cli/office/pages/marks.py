@@ -14,7 +14,7 @@ from cli.office.pages.pupils import (
     class_path,
     pupils_by_class,
 )
-from cli.office.pages.signing import Row, SigningTexts, doubt_text, propose, refusal_text
+from cli.office.pages.signing import Row, SigningTexts, doubt_text, propose, refusal_text, vouching_texts
 from cli.office.pages.subjects import ask_about_subject
 from cli.office.parts.fields import fields_of, filled, line_about, offered_choices, typed_in
 from cli.office.parts.scans import remember_scan
@@ -40,8 +40,10 @@ from pledger.workspace.tasks.recording.corrections import (
     Correction,
     Corrector,
     check_corrections,
+    record_corrections,
+    suspect_in,
 )
-from pledger.workspace.tasks.recording.typed import TypedList, check_typed, record_typed
+from pledger.workspace.tasks.recording.typed import TypedList, check_typed
 from pledger.workspace.view.gaps import find_gaps
 
 routes = Routes()
@@ -178,7 +180,8 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Answ
     faults |= {pupil.pseudonym: refusal_text(problem) for pupil, problem in listed.problems}
     if faults:
         return _column_page(office, column, faults)
-    check_corrections(session, [correction for _, correction in corrections])
+    to_sign = [correction for _, correction in corrections]
+    check_corrections(session, to_sign, vouched=suspect_in(to_sign))
     shown = SigningTexts(
         title=column.title,
         about=say("Class {name}", column.class_name),
@@ -198,7 +201,7 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Answ
         shown,
         listed,
         rows=rows,
-        corrections=[correction.new[0] for _, correction in corrections],
+        corrections=to_sign,
         remarks=_by_text((cell.pupil, keeps_scale) for cell in in_other_scale if cell not in changed),
     )
 
@@ -230,7 +233,8 @@ def _corrections(
         try:
             values = {"value": cell.typed, "scale": column.scale}
             correction = corrector.correct(old, values, DEFAULT_REASON, column.title)
-            check_corrections(session, [correction], offline=True)
+            with session.offline():
+                check_corrections(session, [correction], vouched=correction.suspect)
             corrections += [(cell.pupil, correction)] if correction.new else []
         except ListRefused as error:
             faults[cell.pupil.pseudonym] = refusal_text(error.problems[0])
@@ -244,7 +248,7 @@ def _propose_list(
     listed: TypedList,
     *,
     rows: Sequence[Row],
-    corrections: Sequence[Record] = (),
+    corrections: Sequence[Correction] = (),
     remarks: Sequence[str] = (),
 ) -> Answer:
     """Return the signing page for typed records.
@@ -253,12 +257,15 @@ def _propose_list(
     """
     notes = _by_text((pupil, doubt_text(doubt)) for pupil, doubt in listed.doubts)
     notes += _by_text((pupil, say("This has already been recorded.")) for pupil in listed.known)
-    records = [*corrections, *(record for _, record in listed.new)]
+    new = [(record, shown.title) for _, record in listed.new]
+    records = [*(correction.new[0] for correction in corrections), *(record for record, _ in new)]
     if not records:
         return refuse(*notes or [say("There is nothing to change: the record already has these values.")])
     if not listed.is_checked:
         notes.append(say("The server is not responding. It will check the record once it has been sent."))
-    sign = partial(record_typed, records=records, title=shown.title)
+    vouched = suspect_in(corrections)
+    notes += vouching_texts(vouched)
+    sign = partial(record_corrections, corrections=corrections, vouched=vouched, beside=new)
     return propose(office, session, shown, records, sign, rows=rows, notes=[*notes, *remarks])
 
 

@@ -38,7 +38,7 @@ from pledger.workspace.tasks.pupils.new_year import (
     usual_step,
 )
 from pledger.workspace.tasks.recording.plan import flush_outbox, make_plan, record_plan
-from pledger.workspace.tasks.recording.submit import SubmitResult
+from pledger.workspace.tasks.recording.submit import SubmitResult, current_writer
 
 routes = Routes()
 PAGE = "year"
@@ -232,12 +232,12 @@ def _propose_steps(
     if not are_leaving and flush_outbox(session) and not session.outbox.waiting():
         check_enrolments_unchanged(session, drafts)
     numbered = [draft._replace(row=number) for number, draft in enumerate(drafts, start=1)]
-    plan = make_plan(session, numbered, offline=False, again=True)
+    plan = make_plan(session, numbered, again=True)
     if plan.problems:
         names = {number: pupil.name for number, (pupil, _) in enumerate(pairs, start=1)}
         return refuse(*(f"{names[fault.row or 1]}: {refusal_text(fault)}" for fault in plan.problems))
     classes = {pupil.pseudonym: step.class_name for pupil, step in pairs if step.class_name}
-    sign = partial(record_plan, plan=plan, named=PupilNames(classes=classes), offline=False)
+    sign = partial(record_plan, plan=plan, named=PupilNames(classes=classes))
     rows = [
         (office.name_of(pupil), pupil.class_name, f"{_step_text(step)}, {day(draft.fields['date'])}")
         for (pupil, step), draft in zip(pairs, drafts, strict=True)
@@ -265,7 +265,7 @@ def _draft_steps(
     """Return the drafts of the pupils' steps, and a line for each fault that prevents signing."""
     drafts = list[Draft]()
     faults = list[str]()
-    writer = session.writer()
+    writer = current_writer(session)
     for pupil, step in pairs:
         if fault := year.order_fault(pupil):
             faults.append(f"{pupil.name}: {translated(fault)}")
@@ -322,7 +322,7 @@ def _propose_newcomers(
             some_of(names_of_leavers),
         )
         return refuse(advice)
-    plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
+    plan = make_plan(session, enrolment.drafts, enrolment.problems, again=True)
     if plan.problems:
         names: Mapping[str, str] = {row.cell: row.cells["name"] for row in rows}
         faults = (f"{names.get(problem.cell, '')}: {problem_line(problem)}" for problem in plan.problems)
@@ -336,7 +336,7 @@ def _propose_newcomers(
         (child.pupil.name, "", _enrolment_text(child.row.cells, child.pupil.local_id))
         for child in enrolment.chosen
     ]
-    sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
+    sign = partial(record_enrolment, enrolment=enrolment, plan=plan)
     return propose(
         office, session, shown, plan.records, _sign_and_save_draft(office, sign), rows=table, notes=notes
     )

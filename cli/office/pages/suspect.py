@@ -11,12 +11,13 @@ from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
 from pledger.i18n import say, translated
 from pledger.protocol.messages import ProblemAnswer, is_refusal
-from pledger.workspace.sync.catch_up import catch_up_or_raise
-from pledger.workspace.sync.colleagues.refetch import recover_records
-from pledger.workspace.sync.colleagues.thefts import fetch_thefts
-from pledger.workspace.sync.family_news import fetch_family_news
 from pledger.workspace.sync.session import Session
-from pledger.workspace.tasks.after_theft.decisions import corrections_for, settle
+from pledger.workspace.tasks.after_theft.decisions import (
+    corrections_for,
+    follow_decisions,
+    settle,
+    view_to_decide,
+)
 from pledger.workspace.tasks.after_theft.findings import (
     Choice,
     Finding,
@@ -26,7 +27,6 @@ from pledger.workspace.tasks.after_theft.findings import (
 )
 from pledger.workspace.view.gaps import find_gaps
 from pledger.workspace.view.topics import kinds_of_topic
-from pledger.workspace.view.workspace_view import WorkspaceView
 
 routes = Routes()
 
@@ -34,13 +34,13 @@ routes = Routes()
 @routes.get("suspect")
 def show_suspect(office: Office, _: PageRequest) -> Answer:
     """Show each open finding with its person, and with the values before and after."""
-    view = office.view()
+    view, is_current = office.asked_view()
     return page(
         "suspect.html",
         groups=groups_of(view, find_suspect(view)),
         buttons=BUTTONS,
         gaps=find_gaps(view, view.register.pupils.values(), kinds_of_topic(view.record_schema, "")),
-        is_incomplete=is_incomplete(view),
+        is_incomplete=not is_current or is_incomplete(view),
     )
 
 
@@ -52,10 +52,7 @@ def decide(office: Office, request: PageRequest) -> Job:
     if not (ticked and choice):
         return refuse(say("Tick at least one row."))
     session = yield say("Contacting the server")
-    catch_up_or_raise(session)
-    if error := fetch_thefts(session):
-        raise error
-    view = WorkspaceView(session.workspace, session.store)
+    view = view_to_decide(session)
     findings = [finding for finding in find_suspect(view) if in_address(finding.id) in ticked]
     if len(findings) < len(ticked):
         return refuse(say(OUT_OF_DATE))
@@ -100,7 +97,5 @@ def _settle_all(session: Session, findings: Sequence[Finding], choice: Choice) -
                 until=day(entered.until),
             )
             notes.append(text)
-    fetch_family_news(session)  # records may no longer be hidden or objected to
-    recover_records(session)
-    fetch_thefts(session)
+    follow_decisions(session)
     return Message(" ".join(notes), "wait") if notes else Message(say("Saved."))

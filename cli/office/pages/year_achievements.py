@@ -17,8 +17,7 @@ EARLIEST_YEAR = 1999
 @routes.get("achievements/{year}")
 def show_year(office: Office, request: PageRequest) -> Answer:
     """Show the counts of achievements for the school year in the URL, or for the current year."""
-    office.fetch_news()
-    view = office.view()
+    view = office.asked_view().view
     year = request.text("year").replace("-", "/") or office.school_year
     enrolments = (pupil.first_enrolment for pupil in view.register.pupils.values())
     # An achievement may be as old as the pupil's first year at any school.

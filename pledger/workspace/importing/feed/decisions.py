@@ -93,8 +93,8 @@ def _follow(session: Session, cases: Sequence[FeedCase]) -> None:
     check_corrections(session, corrections, confirmed=DOUBTS, needs_node=True)
 
     results = (
-        record_plan(session, plan, offline=False),
-        record_corrections(session, corrections, offline=False),
+        record_plan(session, plan),
+        record_corrections(session, corrections),
     )
     if refusals := [refusal for result in results for refusal in result.refusals]:
         raise ListRefused(refusals)

@@ -106,7 +106,7 @@ def run_feed(session: Session, source: FeedSource, *, dry_run: bool = False) -> 
     if not (run.doubt or run.is_held):
         approve_period(session, source, rows.drafts)
     plan = with_excused(session, comparison.plan_to_sign(), () if run.is_held else rows.excused)
-    run = replace(run, added=record_plan(session, plan, offline=False))
+    run = replace(run, added=record_plan(session, plan))
     _send_list(session, source.name, FeedList(read_ms=now_ms, tried_ms=now_ms, cases=cases))
     return run
 

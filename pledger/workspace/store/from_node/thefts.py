@@ -39,6 +39,8 @@ class Thefts:
 
 
 THEFTS = SealedValue("thefts", Thefts, Backup.WITH_RECORDS)
+VOUCHED = SealedValue("vouched_records", frozenset[bytes], Backup.WITH_RECORDS)
+"""The hashes of the suspect records for whose values this workspace's user has vouched."""
 _CHECKED = SealedValue("checked_after_theft", frozenset[tuple[bytes, bytes]], Backup.AT_ONCE)
 """The suspect things that staff have dealt with although no record shows it, such as a withdrawal that was
 right: each id with the key of that member of staff."""

@@ -25,7 +25,11 @@ from pledger.protocol.for_families import (
 from pledger.protocol.refetch import MEANWHILE, SuspectAct
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.from_node.thefts import note_checked
+from pledger.workspace.sync.catch_up import catch_up_or_raise
 from pledger.workspace.sync.colleagues.names import decide_detail
+from pledger.workspace.sync.colleagues.refetch import recover_records
+from pledger.workspace.sync.colleagues.thefts import fetch_thefts
+from pledger.workspace.sync.family_news import fetch_family_news
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.after_theft.findings import Choice, Finding, SuspectName, SuspectRecord
 from pledger.workspace.tasks.families.forms import EnteredRequest, disown, enter
@@ -36,8 +40,25 @@ from pledger.workspace.tasks.recording.corrections import (
     Corrector,
     build_each,
     check_corrections,
+    suspect_in,
 )
 from pledger.workspace.tasks.recording.signed_names import SignedNames
+from pledger.workspace.view.workspace_view import WorkspaceView
+
+
+def view_to_decide(session: Session) -> WorkspaceView:
+    """Return the view with the newest thefts and colleagues' decisions; raise if the node is silent."""
+    catch_up_or_raise(session)
+    if error := fetch_thefts(session):
+        raise error
+    return WorkspaceView(session.workspace, session.store)
+
+
+def follow_decisions(session: Session) -> None:
+    """Fetch what `settle` has changed at the node: records may no longer be hidden or objected to."""
+    fetch_family_news(session)
+    recover_records(session)
+    fetch_thefts(session)
 
 
 def corrections_for(session: Session, findings: Sequence[Finding], choice: Choice) -> Batch:
@@ -94,7 +115,8 @@ def _misnamed(session: Session, names: Sequence[SuspectName]) -> list[Record]:
 def _acceptable(session: Session, batch: Batch) -> Batch:
     """Leave out the records of the pupils about whom the node refuses something."""
     try:
-        check_corrections(session, batch.corrections, confirmed=DOUBTS, needs_node=True)
+        vouched = suspect_in(batch.corrections)
+        check_corrections(session, batch.corrections, confirmed=DOUBTS, vouched=vouched, needs_node=True)
     except ListRefused as error:
         reasons = {problem.pseudonym: problem.text for problem in error.problems}
         refused = [one.old for one in batch.corrections if one.old.pseudonym in reasons]

@@ -25,8 +25,8 @@ from pledger.i18n import current, in_language, translated
 from pledger.spoken import texts, value_text
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.download_notes import RecordFile
-from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.families.certificates import Certificate
+from pledger.workspace.tasks.reading import CurrentView
 from pledger.workspace.view.topics import TOPICS, topic_of
 from pledger.workspace.view.workspace_view import WorkspaceView
 
@@ -46,14 +46,14 @@ def has_topic(held: Iterable[Held], topic: str) -> bool:
     return any(topic_of(record) in ([topic] if topic else TOPICS) for _, record in held)
 
 
-def records_of_pupils(view: WorkspaceView, pupils: Sequence[Pupil], year: str = "") -> list[Held]:
+def records_of_pupils(view: CurrentView, pupils: Sequence[Pupil], year: str = "") -> list[Held]:
     """Return the pupils' records that may be exported, from a school year or else from all years."""
     found = view.in_year(pupils, year or None, use=Use.EXPORT)
     return [(pupil, held.record) for pupil in pupils for held in found[pupil.pseudonym]]
 
 
 def format_records(
-    session: Session, held: Iterable[Held], file_format: FileFormat, topic: str = ""
+    view: CurrentView, held: Iterable[Held], file_format: FileFormat, topic: str = ""
 ) -> RecordFile:
     """Return a file with the records of a topic, or else of all topics; raise `Usage` if there are none."""
     by_topic = {name: list[Held]() for name in TOPICS if topic in ("", name)}
@@ -63,7 +63,6 @@ def format_records(
     chosen = [pair for pairs in by_topic.values() for pair in pairs]
     if not chosen:
         raise Usage("there are no such records on this computer, so no file was made")
-    view = WorkspaceView(session.workspace, session.store)
     if file_format == "csv":
         data = format_csv(_table_of(chosen, view))
     else:

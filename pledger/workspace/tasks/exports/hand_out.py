@@ -1,7 +1,7 @@
 """Lets a file with records leave the workspace, and remembers it for later erasures.
 
-No such file leaves without the node's news: a family may have asked to erase a record a minute ago. Callers
-build the file after `pledger.workspace.sync.catch_up.require_news`, so that it has the present states.
+No such file leaves without the node's news: a family may have asked to erase a record a minute ago. Files
+with many records are made from a `pledger.workspace.tasks.reading.CurrentView`, and have the present states.
 """
 
 from pathlib import Path
@@ -10,8 +10,8 @@ from ledger.errors import Conflict
 from pledger.base.files import disk_errors, replace_file, reserve_name
 from pledger.workspace.store.download_notes import RecordFile, note_download
 from pledger.workspace.store.history import UNSHOWN
-from pledger.workspace.sync.catch_up import require_news
 from pledger.workspace.sync.session import Session
+from pledger.workspace.tasks.reading import current_view
 
 
 def hand_out(session: Session, file: RecordFile, target: Path | str) -> bytes:
@@ -19,10 +19,9 @@ def hand_out(session: Session, file: RecordFile, target: Path | str) -> bytes:
 
     Every such file leaves the workspace here. ``target`` is the path of a new file, which is written, or the
     name under which a browser will save the content. Raises `Conflict` if the path exists, or if a record in
-    the file is hidden by now, and otherwise as `require_news` does.
+    the file is hidden by now, and otherwise as `current_view` does.
     """
-    require_news(session)
-    history = session.history()
+    history = current_view(session).history
     if any(history.state_of_tag(session.outbox.tags.record(name)) & UNSHOWN for name in file.hashes):
         raise Conflict("no file was made, because one of its records has just been hidden: try again")
     day = session.now().astimezone().date().isoformat()

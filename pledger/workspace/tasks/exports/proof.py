@@ -16,14 +16,14 @@ from pledger.news import News
 from pledger.protocol.showing import PROVE, AwardQuestion
 from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.outbox import OutboxEntry
-from pledger.workspace.sync.catch_up import require_news
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.exports.hand_out import hand_out
+from pledger.workspace.tasks.reading import CurrentView, current_view
 
 
-def why_not_shown(session: Session, record: Record) -> str:
+def why_not_shown(view: CurrentView, record: Record) -> str:
     """Return why a record's state forbids showing it to others; "" if this computer knows no reason."""
-    blocking = obstacles(session.history().state(record), Use.SHOW)
+    blocking = obstacles(view.history.state(record), Use.SHOW)
     if not blocking:
         return ""
     return Sentence(
@@ -39,8 +39,7 @@ def save_proof(session: Session, stored: OutboxEntry, record: Record, path: Path
     Raises `Undone` if the record's state forbids showing it to others, `ProblemAnswer` if the node does not
     agree, and otherwise as `hand_out` does.
     """
-    require_news(session)
-    if reason := why_not_shown(session, record):
+    if reason := why_not_shown(current_view(session), record):
         raise Undone("{problem}", reason)
     assert stored.receipt is not None
     receipt, _, _ = session.workspace.check_receipt(stored.receipt, stored.entry_id)

@@ -27,10 +27,10 @@ from pledger.protocol.showing import ASKED_MAX, SAMPLE, SampleQuestion
 from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.history import History
 from pledger.workspace.store.outbox import OutboxEntry
-from pledger.workspace.sync.catch_up import require_news
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.exports.hand_out import hand_out
 from pledger.workspace.tasks.exports.proof import tell_if_vote_needed
+from pledger.workspace.tasks.reading import current_view
 
 _ID = re.compile("[0-9a-f]{6,64}")
 _NO_ID = Sentence("not a record's id, which has 6 to 64 of the digits 0-9 and the letters a-f")
@@ -76,8 +76,7 @@ def save_sample(
         raise Usage(
             "a sample must have from 1 to {most} record ids: check the list, or split it", RECORDS_MAX
         )
-    require_news(session)
-    history = session.history()
+    history = current_view(session).history
     found = _find_records(history, chosen)
     shown = {name: held for name, (_, held) in found.items() if held and history.allows(held[1], Use.SHOW)}
     scopes = dict(_ask_node(session, sorted(shown), progress))

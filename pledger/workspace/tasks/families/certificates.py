@@ -11,11 +11,11 @@ from pledger.workspace.model.pupil import Pupil, by_name
 from pledger.workspace.store.history import History
 from pledger.workspace.store.local.families import EMAILS
 from pledger.workspace.store.outbox import OutboxEntry
-from pledger.workspace.sync.catch_up import require_news
 from pledger.workspace.sync.colleagues.thefts import fetch_suspect
 from pledger.workspace.sync.lasting_links import LastingLink, ensure_links
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.families.slips import CERTIFICATE_PAGE, address_for_families
+from pledger.workspace.tasks.reading import current_view
 
 ADVICE: Mapping[str, Sentence] = {
     "renamed": Sentence(
@@ -93,7 +93,7 @@ def issue_certificates(session: Session, records: Iterable[Record]) -> list[tupl
 
     Asking again gives the same links, also on a colleague's computer. Raises `Usage` if no record is lasting.
     """
-    require_news(session)
+    history = current_view(session).history
     session.require_cards()
     kinds = session.record_schema.lasting
     lasting = [record for record in records if record.kind in kinds]
@@ -103,7 +103,6 @@ def issue_certificates(session: Session, records: Iterable[Record]) -> list[tupl
             "other records, print a certificate on the person's page in the office"
         )
     page = address_for_families(session) + CERTIFICATE_PAGE
-    history = session.history()
     latest = {record.hash: history.newest(record) for record in lasting}
     live = {newest.hash: newest.pseudonym for newest in latest.values() if newest}
     held = history.of_pupils(set(live.values()), None, kinds)

@@ -110,7 +110,7 @@ def register_slips(session: Session, slips: Sequence[Slip]) -> tuple[SubmitResul
     """
     slips = _checked(session, slips)  # a family may have opened a slip since these were drawn
     drafts = _drafts(session, [slip for slip in slips if not slip.needs_colleague])
-    result = record_drafts(session, drafts, offline=False) if drafts else SubmitResult()
+    result = record_drafts(session, drafts) if drafts else SubmitResult()
     if result.errors:
         return result, []
     return result, [_ask_colleague(session, slip) if slip.needs_colleague else slip for slip in slips]

@@ -68,7 +68,7 @@ def plan_move(session: Session, move: Draft) -> ListPlan:
     """Check the enrolment of a move here and at the node. Nothing is signed."""
     if flush_outbox(session) and not session.outbox.waiting():
         check_enrolments_unchanged(session, [move])
-    return make_plan(session, [move], offline=False, again=True)
+    return make_plan(session, [move], again=True)
 
 
 def is_unusual(pupil: Pupil, move: Draft) -> bool:

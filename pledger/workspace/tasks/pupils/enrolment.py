@@ -203,7 +203,6 @@ def read_enrolment(
     *,
     again: bool = False,
     any_year: bool = False,
-    offline: bool = False,
     gives_numbers: bool = True,
 ) -> Enrolment:
     """Compare a class list with the class register; return each child's state, and drafts for new children.
@@ -217,8 +216,7 @@ def read_enrolment(
 
     Raises `ListRefused` if the list has new children while the register lacks some of the school's pupils.
     """
-    if not offline:
-        _fetch_pupils(session)
+    _fetch_pupils(session)
     refused = [
         stored
         for stored in session.outbox.waiting(with_refused=True)
@@ -259,18 +257,16 @@ def _changed_emails(session: Session, children: Iterable[ListedChild]) -> dict[b
     return {person: address for person, address in listed.items() if address != known.get(person, "")}
 
 
-def record_enrolment(
-    session: Session, enrolment: Enrolment, plan: ListPlan, *, offline: bool
-) -> SubmitResult:
+def record_enrolment(session: Session, enrolment: Enrolment, plan: ListPlan) -> SubmitResult:
     """Sign and send the ``plan`` of an enrolment, and write the children into the class register.
 
     Earlier enrolments that the node refused leave the outbox, if all their pupils are enrolled now. Raises
     `ListRefused`, and changes nothing, if the school has got further pupils since the list was read.
     """
     if enrolment.named.newcomers:
-        _check_still_new(session, enrolment, offline=offline)
+        _check_still_new(session, enrolment)
     _link_stays(session, enrolment.chosen)
-    result = record_plan(session, plan, named=enrolment.named, offline=offline)
+    result = record_plan(session, plan, named=enrolment.named)
     if enrolment.numbered and not result.is_refused:
         session.store_names(*_with_new_numbers(session.register, enrolment.numbered))
     if not result.is_refused:
@@ -284,14 +280,15 @@ def record_enrolment(
 
 def _fetch_pupils(session: Session) -> None:
     """Ask the node whether the register lacks pupils, and if so look for them in the shared folder."""
+    if session.is_offline:
+        return
     ask_about_pupils(session)
     if lacks_pupils(session):
         catch_up(session, "colleagues")
 
 
-def _check_still_new(session: Session, enrolment: Enrolment, *, offline: bool) -> None:
-    if not offline:
-        _fetch_pupils(session)
+def _check_still_new(session: Session, enrolment: Enrolment) -> None:
+    _fetch_pupils(session)
     check_no_pupil_lacking(session)
     if len(session.register.pupils) > enrolment.known:
         text = Sentence("nobody was enrolled, because other people have just been enrolled: check again")

@@ -91,12 +91,11 @@ def read_newcomers(
     source: str = SOURCE,
     *,
     any_year: bool = False,
-    offline: bool = False,
 ) -> Enrolment:
     """Compare children with the class register; return the drafts for the new children, and all problems.
 
     The first child is row 1, and a problem names an attribute of `Newcomer`. ``source`` stands in labels
-    where the name of a file would be. ``any_year`` and ``offline`` are as in `read_enrolment`.
+    where the name of a file would be. ``any_year`` is as in `read_enrolment`.
     """
     given = list[tuple[Newcomer, Row]]()
     problems = list[CellProblem]()
@@ -114,7 +113,6 @@ def read_newcomers(
         notice,
         said,
         any_year=any_year,
-        offline=offline,
         gives_numbers=False,
     )
     problems += enrolment.problems

@@ -4,8 +4,9 @@ Records are never overwritten. A correction is a new record that names the old r
 record that contains only the reason. A record that was corrected, withdrawn or refused is no live record and
 cannot be corrected again (`record.supersedes`). Repeating the same correction changes nothing.
 
-`Corrector` asks `ledger.records.state` before it builds any of these records. A suspect record is signed
-again only by somebody who vouches for it.
+`Corrector` asks `ledger.records.state` before it builds any of these records. `record_corrections` signs them
+all. It repeats a suspect record's values only if its caller says that the user has vouched for them
+(`pledger.workspace.sync.vouching`).
 
 The check knows the records on this computer (`pledger.workspace.store.history`). The old content comes from
 there too, or from the node if the user gives the whole hash.
@@ -13,7 +14,7 @@ there too, or from the node if the user gives the whole hash.
 
 import os
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import chain
@@ -44,9 +45,9 @@ from pledger.workspace.store.history import UNSHOWN
 from pledger.workspace.store.local.renamings import suspect_renamings
 from pledger.workspace.store.local.subjects import read_lists
 from pledger.workspace.store.outbox import PREFIX_MIN, OutboxEntry
-from pledger.workspace.sync.catch_up import catch_up, catch_up_or_raise
-from pledger.workspace.sync.colleagues.thefts import fetch_suspect, fetch_thefts
+from pledger.workspace.sync.catch_up import catch_up
 from pledger.workspace.sync.session import Session
+from pledger.workspace.sync.vouching import carried_by, check_vouched
 from pledger.workspace.tasks.recording.checks import DOUBTS, line_reviewer, review_enrolment, year_reviewer
 from pledger.workspace.tasks.recording.document_numbers import taken_numbers
 from pledger.workspace.tasks.recording.other_stays import OtherStays
@@ -75,13 +76,20 @@ class Correction:
     """The name that is signed with the new version of a lasting record."""
     signed_name: str = ""
     """The name that was signed with ``old``, if this computer knows it."""
-    vouches: bool = False
-    """Whether the new records replace a suspect record, so that the user has to see all of their fields."""
+    source: bytes = b""
+    """The hash of another record from which the new values are copied."""
+    suspect: frozenset[bytes] = frozenset()
+    """The hashes of the suspect records whose values the new records repeat. The user has to see them all."""
 
     @property
     def is_renewal(self) -> bool:
         """Whether a record that is taken for sound is signed again as it is."""
-        return not self.vouches and any(new.fields == self.old.fields for new in self.new[:1])
+        return not self.suspect and any(new.fields == self.old.fields for new in self.new[:1])
+
+
+def suspect_in(corrections: Iterable[Correction]) -> frozenset[bytes]:
+    """Return the records for which a user vouches if she signs corrections that were shown as suspect."""
+    return frozenset(name for correction in corrections for name in correction.suspect)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -96,21 +104,22 @@ class Corrector:
     """Builds the records that correct mistakes. Nothing is signed."""
 
     def __init__(self, session: Session, *, for_list: bool = False) -> None:
-        """Read the workspace. ``for_list`` says that the user does not look at each record.
+        """Bring the workspace up to date. ``for_list`` says that the user does not look at each record.
 
         Then no suspect record is corrected, and each lasting record keeps its signed name.
         """
+        catch_up(session)
         self._session = session
         self._for_list = for_list
         self._history = session.history()
         self._names = SignedNames(session, self._history)
         self._own_marks = read_lists(session.store).marks
 
-    def find(self, name: str, *, offline: bool = False) -> Record:
+    def find(self, name: str) -> Record:
         """Return the record whose hash starts with ``name``; raise `Usage` unless the match is unique."""
-        return self.find_all([name], offline=offline)[name]
+        return self.find_all([name])[name]
 
-    def find_all(self, names: Iterable[str], *, offline: bool = False) -> dict[str, Record]:
+    def find_all(self, names: Iterable[str]) -> dict[str, Record]:
         """`find` several records in the order of their hashes, which tells the node nothing about a list."""
         ordered = sorted(set(names))
         for name in ordered:
@@ -121,11 +130,9 @@ class Corrector:
                     count=PREFIX_MIN,
                 )
         named = self._history.named_each(ordered, with_hidden=True)
-        return {
-            name: self._only(name, [record for _, record in named[name]], offline=offline) for name in ordered
-        }
+        return {name: self._only(name, [record for _, record in named[name]]) for name in ordered}
 
-    def _only(self, name: str, matches: Sequence[Record], *, offline: bool) -> Record:
+    def _only(self, name: str, matches: Sequence[Record]) -> Record:
         """Return the single match of ``name``. Without a match, ask the node."""
         if not matches:
             self._history.check_key()
@@ -141,7 +148,7 @@ class Corrector:
                 "hash",
                 name,
             )
-        if not matches and offline:
+        if not matches and self._session.is_offline:
             raise Usage("record {record} was not signed here: its content is not available offline", name)
         record = matches[0] if matches else self._fetch(bytes.fromhex(name))
         if is_withdrawal(record.fields):
@@ -199,6 +206,11 @@ class Corrector:
         new = _superseding(old, fields=fields, basis=basis, period=period, source=f"correction {reason}")
         return self._replacing(old, new, label)
 
+    def copy(self, old: Record, source: Record, reason: str, label: str) -> Correction:
+        """Build the record that gives ``old`` the values of ``source``. Raises like `correct`."""
+        correction = self.change(old, {**dict.fromkeys(old.fields), **source.fields}, {}, reason, label)
+        return replace(correction, source=source.hash, suspect=correction.suspect | self._if_suspect(source))
+
     def withdraw(self, old: Record, reason: str, label: str, action: ActionName = "withdraw") -> Correction:
         """Build the record that withdraws ``old``; no new record if the same withdrawal was signed before.
 
@@ -234,7 +246,7 @@ class Corrector:
             self._check_use(old, Use.CORRECT)
             refiled = _superseding(old, pseudonym=right_pseudonym, supersedes=None)
             new = (*correction.new, self._named(refiled, self._present_name(refiled)))
-            return replace(correction, new=new, vouches=self.is_suspect(old))
+            return replace(correction, new=new, suspect=self._if_suspect(old))
         while (later := self._history.later_change(latest)) and later.what == "moved":
             latest = later.record
         if latest.pseudonym not in (old.pseudonym, right_pseudonym):
@@ -252,6 +264,15 @@ class Corrector:
     def is_suspect(self, record: Record) -> bool:
         """Return whether a record was signed with a key that has been reported stolen."""
         return RecordState.SUSPECT in self._history.state(record)
+
+    def _if_suspect(self, record: Record) -> frozenset[bytes]:
+        return frozenset([record.hash] if self.is_suspect(record) else [])
+
+    def sign_again(self, old: Record, reason: str, label: str) -> Correction:
+        """Build a record with the same fields. For a suspect record the reason must be `KEY_STOLEN`."""
+        if reason == KEY_STOLEN and self.is_suspect(old):
+            return self.vouch(old, old, label)
+        return self.renew(old, reason, label)
 
     def renew(self, old: Record, reason: str, label: str) -> Correction:
         """Build the successor of a sound lasting record, which has the same fields and a new link."""
@@ -275,7 +296,7 @@ class Corrector:
             new = _superseding(version, supersedes=None)
         elif self._was_done(suspect, version.fields, Use.CORRECT):
             return Correction(action="correct", label=label, old=suspect, new=())
-        return replace(self._replacing(suspect, new, label), vouches=True)
+        return replace(self._replacing(suspect, new, label), suspect=frozenset([suspect.hash]))
 
     def latest(self, record: Record) -> Record:
         """Return the latest version of a record; the record itself if it was withdrawn."""
@@ -304,8 +325,8 @@ class Corrector:
     def _replacing(self, old: Record, new: Record, label: str) -> Correction:
         """Return the correction of ``old`` by ``new``. A lasting record is bound to its person's name."""
         name = self._present_name(new)
-        vouches = self.is_suspect(old)
-        keeps_name = self._for_list and not vouches
+        suspect = self._if_suspect(old)
+        keeps_name = self._for_list and not suspect
         signed = self._names.of(old, may_ask=keeps_name) if name and not is_withdrawal(old.fields) else ""
         if keeps_name and signed is None:
             raise Usage(
@@ -322,7 +343,7 @@ class Corrector:
             new=(self._named(new, name),),
             name=name,
             signed_name=signed or "",
-            vouches=vouches,
+            suspect=suspect,
         )
 
     @cached_property
@@ -409,14 +430,6 @@ def _refuse_for(record: bytes, state: RecordState) -> NoReturn:
     raise Refused((violation(rule, why, record=record),))
 
 
-def corrector_for_renewal(session: Session, *, for_list: bool) -> Corrector:
-    """Return a `Corrector` that knows the newest corrections and thefts; raise if the node is silent."""
-    catch_up_or_raise(session)
-    if error := fetch_thefts(session):
-        raise error
-    return Corrector(session, for_list=for_list)
-
-
 def build_each(records: Iterable[Record], build: Callable[[Record], Correction]) -> Batch:
     """Build a correction of each record, and leave out the records that cannot be corrected now."""
     corrections = list[Correction]()
@@ -461,11 +474,9 @@ def review_corrections(session: Session, corrections: Sequence[Correction]) -> l
     ]
 
 
-def _problems_with_other_stays(
-    session: Session, corrections: Sequence[Correction], *, offline: bool
-) -> list[CellProblem]:
+def _problems_with_other_stays(session: Session, corrections: Sequence[Correction]) -> list[CellProblem]:
     records = [record for correction in corrections for record in correction.new]
-    other_stays = OtherStays(session, records, is_online=not offline)
+    other_stays = OtherStays(session, records, is_online=not session.is_offline)
     return [
         CellProblem(file=correction.label, text=verdict.text or "", code=verdict.rule or "")
         for correction in corrections
@@ -478,25 +489,24 @@ def check_corrections(
     corrections: Sequence[Correction],
     *,
     confirmed: Collection[str] = (),
-    offline: bool = False,
+    vouched: Set[bytes] = frozenset(),
     needs_node: bool = False,
 ) -> None:
     """Raise `ListRefused` for corrections with a problem here, or that the node would refuse.
 
-    ``confirmed`` are the codes of answered doubts. With ``offline`` the node is not asked. If the node cannot
-    answer, the error is raised only with ``needs_node``; else the node judges the entry on submission. The
-    same holds while older entries wait, because the corrections may be about their records.
+    ``confirmed`` are the codes of answered doubts, and ``vouched`` is as in `record_corrections`. If the node
+    cannot answer, the error is raised only with ``needs_node``; else the node judges the entry on submission.
+    The same holds while older entries wait, because the corrections may be about their records.
     """
     answered = DOUBTS.intersection(confirmed)
     problems = [
         *review_corrections(session, corrections),
-        *_problems_with_other_stays(session, corrections, offline=offline),
+        *_problems_with_other_stays(session, corrections),
     ]
     if wrong := [problem for problem in problems if problem.code not in answered]:
         raise ListRefused(wrong)
-    if offline:
-        return
-    catch_up(session)
+    with session.offline():
+        check_vouched(session, {name: one.label for one in corrections for name in one.suspect}, vouched)
     for part in chain(*map(_notices_last, _stays_apart(session, corrections))):
         if session.outbox.waiting() or not part:
             continue
@@ -523,11 +533,29 @@ def check_corrections(
             raise ListRefused(problems)
 
 
-def record_corrections(session: Session, corrections: Sequence[Correction], *, offline: bool) -> SubmitResult:
-    """Sign and store the corrections, send them unless ``offline``, and return the result."""
-    _check_renewals(session, corrections)
+def record_corrections(
+    session: Session,
+    corrections: Sequence[Correction],
+    *,
+    vouched: Set[bytes] = frozenset(),
+    beside: Sequence[tuple[Record, str]] = (),
+) -> SubmitResult:
+    """Sign and store the corrections, send them unless the session is offline, and return the result.
+
+    ``vouched`` are the hashes of the records that the user was shown as suspect. Raises `ListRefused`, and
+    signs nothing, if a correction repeats any other record that is suspect by now. A renewal shows the user
+    no value, so it needs the node. ``beside`` are new records with their labels, for the same entry.
+    """
+    to_sign = [correction for correction in corrections if correction.new]
+    renewed = {one.old.hash: one.label for one in to_sign if one.is_renewal}
+    check_vouched(session, renewed, vouched, needs_node=True)
+    groups = _stays_apart(session, corrections) or [[]]
+    # `sign_entries` judges each entry, but cannot know the sources, nor hold back an earlier entry.
+    judged = {one.source: one.label for one in to_sign if one.source}
+    judged |= {name: one.label for one in to_sign if len(groups) > 1 and (name := carried_by(one.new[0]))}
+    check_vouched(session, judged, vouched)
     results = [
-        _record_together(session, group, offline=offline) for group in _stays_apart(session, corrections)
+        _record_together(session, group, vouched, beside if group is groups[-1] else ()) for group in groups
     ]
     return SubmitResult(
         outcomes=[outcome for result in results for outcome in result.outcomes],
@@ -536,13 +564,6 @@ def record_corrections(session: Session, corrections: Sequence[Correction], *, o
         stopped=next((result.stopped for result in results if result.stopped), None),
         not_signed=sum(result.not_signed for result in results),
     )
-
-
-def _check_renewals(session: Session, corrections: Sequence[Correction]) -> None:
-    """Raise unless the node says that no renewed record is suspect. A theft may have just been reported."""
-    renewed = [correction.old.hash for correction in corrections if correction.is_renewal]
-    for name in fetch_suspect(session, renewed):
-        _refuse_for(name, RecordState.SUSPECT)
 
 
 def _stays_apart(session: Session, corrections: Sequence[Correction]) -> list[list[Correction]]:
@@ -556,14 +577,20 @@ def _stays_apart(session: Session, corrections: Sequence[Correction]) -> list[li
     return [groups[earlier] for earlier in sorted(groups)]
 
 
-def _record_together(session: Session, corrections: Sequence[Correction], *, offline: bool) -> SubmitResult:
+def _record_together(
+    session: Session,
+    corrections: Sequence[Correction],
+    vouched: Set[bytes],
+    beside: Sequence[tuple[Record, str]],
+) -> SubmitResult:
     entries = list[OutboxEntry]()
-    for part in _notices_last(corrections):
+    others, notices = _notices_last(corrections)
+    for part in ([*others, *beside], notices):
         records = [record for record, _ in part]
         labels = [label for _, label in part]
-        for stored in sign_entries(session, records, labels, offline=offline):
+        for stored in sign_entries(session, records, labels, vouched=vouched):
             entries.append(replace(stored, taken_back=_withdrawn_facts(session, corrections, stored)))
-    result = submit_entries(session, entries, offline=offline)
+    result = submit_entries(session, entries)
     return result if entries else replace(result, not_signed=len(corrections))
 
 

@@ -191,7 +191,6 @@ def make_plan(
     drafts: Sequence[Draft],
     problems: Sequence[CellProblem] = (),
     *,
-    offline: bool,
     dry_run: bool = False,
     again: bool = False,
     confirmed: Collection[str] = (),
@@ -207,7 +206,7 @@ def make_plan(
     key has no rights.
     """
     confirmed = {*confirmed, FACT_WITHDRAWN} if again else confirmed
-    is_online = bool(drafts) and not offline and (dry_run or flush_outbox(session))
+    is_online = bool(drafts) and not session.is_offline and (dry_run or flush_outbox(session))
     other_stays = OtherStays(session, drafts, is_online=is_online)
     drafts, judged_here = other_stays.sort_out(drafts)
     records: Sequence[Record] = LazyRecords(drafts, os.urandom)
@@ -255,9 +254,7 @@ def make_judged_plan(
     skips_erased: bool = False,
 ) -> ListPlan:
     """Return the same as `make_plan`, but raise `Unreachable` unless the node has checked the drafts."""
-    plan = make_plan(
-        session, drafts, problems, offline=False, again=again, confirmed=confirmed, skips_erased=skips_erased
-    )
+    plan = make_plan(session, drafts, problems, again=again, confirmed=confirmed, skips_erased=skips_erased)
     if drafts and not plan.is_checked:
         raise Unreachable("the node could not be asked which records already exist, so nothing was signed")
     return plan
@@ -333,15 +330,13 @@ def with_excused(session: Session, plan: ListPlan, cells: Iterable[Mapping[str, 
     return replace(plan, excused=marks - NO_MARKS.read(session.store).keys())
 
 
-def record_plan(
-    session: Session, plan: ListPlan, *, named: PupilNames = NOBODY, offline: bool
-) -> SubmitResult:
+def record_plan(session: Session, plan: ListPlan, *, named: PupilNames = NOBODY) -> SubmitResult:
     """Sign and send the new records of a plan, and return what happened to them.
 
     Records in the ledger update the class register too, even if somebody else has signed them.
     """
     settled = changes_of(plan.recorded, session.register, named)
-    result = record_drafts(session, plan.drafts, plan.records, named=named, settled=settled, offline=offline)
+    result = record_drafts(session, plan.drafts, plan.records, named=named, settled=settled)
     if plan.excused and not result.is_refused:
         set_no_marks(session.store, plan.excused, session.now_ms(), is_noted=True)
     return replace(result, not_signed=plan.known)

@@ -12,6 +12,7 @@ from ledger.schema.record_types import is_misfiled
 from pledger.errors import Usage
 from pledger.workspace.store.history import History
 from pledger.workspace.store.outbox import OutboxEntry, RecordFault
+from pledger.workspace.sync.catch_up import catch_up
 from pledger.workspace.sync.delivery import replace_by_rest
 from pledger.workspace.sync.session import Session
 
@@ -51,6 +52,7 @@ def refused_records(history: History, stored: OutboxEntry) -> list[RefusedRecord
 
 def sign_rest(session: Session, stored: OutboxEntry) -> None:
     """Replace a refused entry by a waiting entry without the refused records; `Usage` if none can stay."""
+    catch_up(session)
     rest = _rest_of(stored, set(session.outbox.faults_in(stored)))
     if not rest:
         raise Usage("entry {entry} has no records that can be signed separately", stored.entry_id.hex()[:16])

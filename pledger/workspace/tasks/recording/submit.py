@@ -1,10 +1,11 @@
 """Signs, stores and sends records, and returns the outcomes.
 
-Lists, typed records and corrections all go through `sign_entries` and `submit_entries`.
+Lists, typed records and corrections all go through `sign_entries` and `submit_entries`. The former brings the
+workspace up to date, and judges at the moment of signing.
 """
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 
 from ledger.errors import LedgerError
@@ -17,12 +18,15 @@ from pledger.i18n import say
 from pledger.protocol.messages import ReportedViolation
 from pledger.protocol.receipt_checks import ProvenPlace, fetch_place
 from pledger.workspace.model.pupil import Change
+from pledger.workspace.store.from_node.thefts import VOUCHED
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import NOBODY, PupilNames
 from pledger.workspace.sync.catch_up import catch_up
 from pledger.workspace.sync.colleagues.second_place import check_may_enrol
 from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition, sign_records
+from pledger.workspace.sync.family_news import fetch_family_news
 from pledger.workspace.sync.session import Session
+from pledger.workspace.sync.vouching import carried_by, check_vouched
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,6 +81,20 @@ class SubmitResult:
         return tuple(filter(None, [ListRefused(self.refusals) if self.refusals else None, self.stopped]))
 
 
+def current_writer(session: Session, *, dry_run: bool = False) -> WriterContext:
+    """Return what drafts are made with, after asking for the newest record schema and families' refusals.
+
+    A draft about a pupil whose family declines is refused on this computer, so the node would never be asked.
+    """
+    session.follow()
+    if session.register.declined() and not session.is_offline:
+        if dry_run:  # sends nothing, not even to a restored node
+            fetch_family_news(session)
+        else:
+            catch_up(session)
+    return session.writer()
+
+
 def typed_draft(
     writer: WriterContext, kind_name: str, local_id: str, cells: Mapping[str, str], typed: str
 ) -> Draft:
@@ -100,19 +118,18 @@ def record_drafts(
     *,
     named: PupilNames = NOBODY,
     settled: Sequence[Change] = (),
-    offline: bool,
 ) -> SubmitResult:
-    """Sign and store records, send them unless ``offline``, and return the result.
+    """Sign and store records, send them unless the session is offline, and return the result.
 
     ``records`` are the records of ``drafts``, if the caller has made them already. ``named`` has names and
     classes that records do not contain. ``settled`` are changes from records in the ledger that the class
     register does not have yet.
     """
     records = make_records(drafts, os.urandom) if records is None else records
-    entries = sign_entries(session, records, [draft.label for draft in drafts], offline=offline)
+    entries = sign_entries(session, records, [draft.label for draft in drafts])
     pupils_before = session.register.pupils
     session.settle(settled)
-    result = submit_entries(session, entries, drafts, named=named, offline=offline)
+    result = submit_entries(session, entries, drafts, named=named)
     pseudonyms = {record.pseudonym for record in records if record.kind == "transfer"}
     pseudonyms |= {change.pupil.pseudonym for change in settled}
     left_count = sum(
@@ -123,17 +140,22 @@ def record_drafts(
 
 
 def sign_entries(
-    session: Session, records: Sequence[Record], labels: Sequence[str], *, offline: bool
+    session: Session, records: Sequence[Record], labels: Sequence[str], *, vouched: Set[bytes] = frozenset()
 ) -> list[OutboxEntry]:
     """Sign new records or corrections, and return the entries for `submit_entries`.
 
-    ``labels`` are the sources of the records. Raises `OtherWorkspace` in a copied workspace, unless
-    ``offline``.
+    ``labels`` are the sources of the records. ``vouched`` are the hashes of the records that the user was
+    shown as suspect. Raises `ListRefused` if a correction repeats the values of any other suspect record, and
+    `OtherWorkspace` in a copied workspace.
     """
     if not records:
         return []
-    if not offline:
-        catch_up(session)
+    catch_up(session)
+    pairs = zip(map(carried_by, records), labels, strict=True)
+    carried = {name: label for name, label in pairs if name}
+    check_vouched(session, carried, vouched)
+    if newly := carried.keys() & vouched:
+        VOUCHED.write(session.store, VOUCHED.read(session.store) | newly)
     with session.screen.progress() as progress:
         return sign_records(records, labels, session.author(), progress)
 
@@ -144,19 +166,16 @@ def submit_entries(
     drafts: Sequence[Draft] = (),
     *,
     named: PupilNames = NOBODY,
-    offline: bool,
 ) -> SubmitResult:
     """Store signed entries, and return what happened to them.
 
-    Unless ``offline``, all waiting entries are sent. The result is only about ``entries``; without any, it is
-    that of `send_earlier`. Raises `NoBackupFolder`, and stores nothing, if the workspace's first names would
-    have no second place.
+    Unless the session is offline, all waiting entries are sent. The result is only about ``entries``; without
+    any, it is that of `send_earlier`. Raises `NoBackupFolder`, and stores nothing, if the workspace's first
+    names would have no second place.
     """
     if entries and named.newcomers:
         check_may_enrol(session)
     session.store_entries(entries, named)
-    if offline:
-        return submit_result(entries, None, drafts)
     if not entries:
         return send_earlier(session)
     delivery = catch_up(session, "send").delivery
@@ -170,7 +189,7 @@ def send_earlier(session: Session) -> SubmitResult:
     Work that finds nothing new to sign may have found its records in these entries. It is not done until the
     node has them.
     """
-    if not session.outbox.waiting():
+    if session.is_offline or not session.outbox.waiting():
         return SubmitResult()
     delivery = catch_up(session, "send").delivery
     session.screen.tell(*delivery.news())
@@ -179,13 +198,12 @@ def send_earlier(session: Session) -> SubmitResult:
 
 
 def submit_result(
-    entries: Sequence[OutboxEntry], delivery: Delivery | None, drafts: Sequence[Draft] = ()
+    entries: Sequence[OutboxEntry], delivery: Delivery, drafts: Sequence[Draft] = ()
 ) -> SubmitResult:
     """Return which ``entries`` were recorded, were refused, or wait.
 
-    ``delivery`` is None if nothing was sent. ``drafts`` give the columns for refused records.
+    ``drafts`` give the columns for refused records.
     """
-    delivery = delivery or Delivery(outcomes=())
     outcomes = delivery.of(entry.entry_id for entry in entries)
     sent_ids = {outcome.signed.entry_id for outcome in outcomes}
     unsent = [entry for entry in entries if entry.entry_id not in sent_ids]

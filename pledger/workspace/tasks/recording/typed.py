@@ -1,4 +1,4 @@
-"""Checks records that a person has typed for several pupils at once, and signs them in one entry."""
+"""Checks records that a person has typed for several pupils at once."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -7,11 +7,13 @@ from ledger.records.record import Record
 from pledger.drafts.rows import Draft
 from pledger.errors import NEW_SUBJECT, CellProblem, ListRefused
 from pledger.workspace.model.pupil import Pupil
-from pledger.workspace.sync.catch_up import recheck_declined
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.recording.checks import DOUBTS
 from pledger.workspace.tasks.recording.plan import make_plan
-from pledger.workspace.tasks.recording.submit import SubmitResult, sign_entries, submit_entries, typed_draft
+from pledger.workspace.tasks.recording.submit import (
+    current_writer,
+    typed_draft,
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,14 +39,13 @@ def check_typed(
     by_row = dict(enumerate(pupils.values(), start=1))
     drafts = list[Draft]()
     problems = list[tuple[Pupil, CellProblem]]()
-    recheck_declined(session)
-    writer = session.writer()
+    writer = current_writer(session)
     for row, (pupil, cells) in enumerate(typed, start=1):
         try:
             drafts.append(typed_draft(writer, kind, pupil.local_id, cells, title)._replace(row=row))
         except ListRefused as error:
             problems += [(pupil, problem) for problem in error.problems]
-    plan = make_plan(session, drafts, offline=False, again=True, confirmed=DOUBTS)
+    plan = make_plan(session, drafts, again=True, confirmed=DOUBTS)
     return TypedList(
         new=[(pupils[record.pseudonym], record) for record in plan.records],
         known=[pupils[record.pseudonym] for record in (*plan.recorded, *plan.unsent)],
@@ -52,9 +53,3 @@ def check_typed(
         doubts=[(by_row[doubt.row or 1], doubt) for doubt in plan.doubts if doubt.code != NEW_SUBJECT],
         is_checked=plan.is_checked or not drafts,
     )
-
-
-def record_typed(session: Session, records: Sequence[Record], title: str) -> SubmitResult:
-    """Sign and send new records and corrections of values together, so that all are recorded or none."""
-    entries = sign_entries(session, records, [title] * len(records), offline=False)
-    return submit_entries(session, entries, offline=False)

@@ -15,6 +15,7 @@ from pledger.errors import Usage
 from pledger.protocol.messages import ProblemAnswer
 from pledger.protocol.signed_request import ask_hidden
 from pledger.workspace.store.outbox import PREFIX_MIN, OutboxEntry
+from pledger.workspace.sync.catch_up import catch_up
 from pledger.workspace.sync.session import Session
 
 
@@ -33,6 +34,8 @@ def find_entries(session: Session, names: Sequence[str]) -> dict[str, OutboxEntr
     Raises `Usage` for an entry whose records have to be named separately: one of corrections, and one that
     has come from a colleague or the node, perhaps only in part.
     """
+    catch_up(session)  # which records are hidden or erased
+    session.history().check_key()
     entries = session.outbox.about(names, with_hidden=True)
     found = {name: _entry_named(name, entries) for name in names}
     others = tuple(name for name in names if found[name] is None and len(name) >= PREFIX_MIN)
@@ -57,7 +60,7 @@ def _entry_named(name: str, entries: Sequence[OutboxEntry]) -> OutboxEntry | Non
     return matches[0]
 
 
-def covered_in(session: Session, stored: OutboxEntry, *, offline: bool = False) -> Covered:
+def covered_in(session: Session, stored: OutboxEntry) -> Covered:
     """Return the records of a stored entry. The node describes the hidden ones that this computer lacks."""
     history = session.history()
     records = history.records_in(stored)
@@ -65,7 +68,7 @@ def covered_in(session: Session, stored: OutboxEntry, *, offline: bool = False) 
     for name in sorted(stored.gone):
         state = history.state_of_hash(name)
         is_hidden = RecordState.HIDDEN in state and not obstacles(state, Use.WITHDRAW)
-        if is_hidden and not offline and (described := _fetch_hidden(session, name)):
+        if is_hidden and not session.is_offline and (described := _fetch_hidden(session, name)):
             records.append(described)
         elif not state & ENDED:
             left_out[name] = state

@@ -66,7 +66,7 @@ def test_a_copy_signs_no_correction_that_was_checked_earlier(clerk: Clerk, copy:
     with at_work(copy) as session:
         withdrawal = Corrector(session).withdraw(copy.records()[0], "court", "by hand")
         with pytest.raises(OtherWorkspace):
-            record_corrections(session, [withdrawal], offline=False)
+            record_corrections(session, [withdrawal])
     assert copy.states() == ["accepted"]
 
 

@@ -20,10 +20,11 @@ from pledger.workspace.store.from_node.bookmark import Bookmark, write_bookmark
 from pledger.workspace.store.from_node.hidden import ERASURE_NEWS, HIDDEN
 from pledger.workspace.store.from_node.objections import OBJECTIONS
 from pledger.workspace.store.from_node.replaced import REPLACED
-from pledger.workspace.sync.catch_up import catch_up, require_news
+from pledger.workspace.sync.catch_up import catch_up
 from pledger.workspace.sync.colleagues import thefts
 from pledger.workspace.sync.family_news import fetch_family_news
 from pledger.workspace.sync.session import Session
+from pledger.workspace.tasks.reading import current_view
 from tests.support.agencies import Agency, Nodes
 from tests.support.asked import note_requests
 from tests.support.clerks import MARK_FIELDS, Clerk, colleague_of, exchange, sign_marks
@@ -350,7 +351,7 @@ def test_a_node_that_cannot_tell_what_was_replaced_confirms_nothing(
     write_bookmark(clerk.store, Bookmark())
     for _ in range(2):
         with at_work(clerk) as session, pytest.raises(Unreachable, match="nothing was handed out"):
-            require_news(session)
+            current_view(session)
 
 
 FOLLOW_UPS = {"replaced": "news", "erasures": "news", "suspect_acts": "suspects"}

@@ -84,7 +84,7 @@ def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
         correction = corrector.correct(
             corrector.find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand"
         )
-        assert record_corrections(session, [correction], offline=False).recorded == 1
+        assert record_corrections(session, [correction]).recorded == 1
     look(colleague, clerk)
     assert sorted(mark.fields["value"] for mark in marks(clerk)) == ["3", "5"]
     assert not list(folder.rglob("*.pledger")), "what is taken is deleted"
@@ -514,7 +514,7 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
         name = pupil.enrolment.record.hex()
         corrector = Corrector(session)
         correction = corrector.withdraw(corrector.find(name), DEFAULT_REASON, "by hand")
-        assert record_corrections(session, [correction], offline=False).recorded == 1
+        assert record_corrections(session, [correction]).recorded == 1
     assert "7b-01" not in clerk.register().pupils
     rename(colleague, "7b-01", "Придумов Елисей Первый")
     look(colleague, clerk, colleague, clerk)

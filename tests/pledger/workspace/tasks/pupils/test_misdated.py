@@ -83,7 +83,7 @@ def test_a_backdated_enrolment_returns_to_the_year_in_which_it_was_signed(clerk:
         corrector = Corrector(session)
         old = corrector.find(session.known_pupil("7a-01").enrolments[0].record.hex())
         unchecked = corrector.correct(old, {"date": "2021-09-01"}, DEFAULT_REASON, "")
-        record_corrections(session, [unchecked], offline=False)
+        record_corrections(session, [unchecked])
     assert misdated(clerk, date(2028, 10, 1)) == {"7a-01": "2026-09-01"}
 
 

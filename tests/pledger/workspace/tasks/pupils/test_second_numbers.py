@@ -33,9 +33,7 @@ def take_list(clerk: Clerk, *lines: str) -> Enrolment:
     with at_work(clerk) as session:
         enrolment = read_enrolment(session, rows, NOTICE, {row.address: True for row in rows})
         if not enrolment.problems:
-            record_enrolment(
-                session, enrolment, make_plan(session, enrolment.drafts, offline=False), offline=False
-            )
+            record_enrolment(session, enrolment, make_plan(session, enrolment.drafts))
     return enrolment
 
 
