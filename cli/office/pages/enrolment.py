@@ -31,7 +31,6 @@ from pledger.drafts.rows import SECOND_NUMBER, YES, Row
 from pledger.errors import Usage
 from pledger.i18n import family_languages, quoted, say, translated
 from pledger.spoken import spoken
-from pledger.workspace.model.local_ids import with_own_number
 from pledger.workspace.model.pupil import (
     NUMBER_TAKEN,
     Pupil,
@@ -275,7 +274,7 @@ def _with_typed_details(register: Register, pupil: Pupil, request: PageRequest) 
         raise Usage(fault)
     changed = pupil.with_second_number(number).renamed(clean(request.text("name")))
     kept = tuple(name for name in changed.former_names if name not in request.texts("forget"))
-    return replace(with_own_number(changed, local_id) if local_id else changed, former_names=kept)
+    return replace(changed.with_detail("own_number", local_id) if local_id else changed, former_names=kept)
 
 
 def _level_after_move(register: Register, pupil: Pupil, class_name: str) -> str:
@@ -302,8 +301,8 @@ def _diploma_advice(session: Session, pupil: Pupil) -> str:
     if not titles:
         return ""
     return say(
-        "A diploma, its link and its sheet keep the name that was signed: {titles}. To give it the new name, "
-        "open it, press “Sign again to replace the links”, and give out the new link.",
+        "These records, their links and their sheets still have the old name: {titles}. To give one the new "
+        "name, open it, press “Sign again to replace the links”, and give out the new link.",
         ", ".join(map(quoted, titles)),
     )
 

@@ -1,4 +1,4 @@
-"""Lists all that a stolen key has done, and lets staff keep or undo the ticked items."""
+"""Lists what a stolen key has changed, and lets staff keep or undo the ticked items."""
 
 from collections.abc import Sequence
 
@@ -39,6 +39,7 @@ def show_suspect(office: Office, _: PageRequest) -> Answer:
         "suspect.html",
         groups=groups_of(view, find_suspect(view)),
         buttons=BUTTONS,
+        has_stolen_key=view.history.has_stolen_key,
         gaps=find_gaps(view, view.register.pupils.values(), kinds_of_topic(view.record_schema, "")),
         is_incomplete=not is_current or is_incomplete(view),
     )

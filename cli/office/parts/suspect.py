@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from cli.office.parts.entries import lists_with
 from cli.office.parts.fields import details_of, line_about, titled_line
+from cli.office.parts.suspect_edits import edit_about, edit_texts, former_names_text, person_text
 from cli.office.web.render import day
 from cli.office.web.responses import in_address
 from ledger.records.record import Record
@@ -13,14 +14,16 @@ from ledger.records.requests import slip_number
 from ledger.records.state import WORDING, RecordState, Use
 from ledger.schema.record_types import is_withdrawal
 from ledger.sentence import Sentence
+from pledger.drafts.names import sort_key
 from pledger.i18n import say, translated
 from pledger.protocol.refetch import MEANWHILE, SuspectAct
 from pledger.workspace.model.pupil import Pupil, by_name
-from pledger.workspace.store.local.renamings import DETAILS
+from pledger.workspace.sync.colleagues.settings import SETTINGS
 from pledger.workspace.tasks.after_theft.findings import (
     Choice,
     Finding,
-    SuspectName,
+    SuspectEdit,
+    SuspectEmblem,
     SuspectRecord,
     choices_for,
 )
@@ -40,6 +43,20 @@ _SECTIONS: Mapping[str, tuple[Sentence, Sentence]] = {
             "The register has the name under “Before” again. It gets the other one only if you keep it."
         ),
     ),
+    "former_names": (
+        Sentence("Changes of former names"),
+        Sentence(
+            "A list can name a person by a former name. The register has the names under “Before” again. If "
+            "you have imported a list since, check that its rows went to the right person."
+        ),
+    ),
+    "own_number": (
+        Sentence("Numbers that have replaced made-up ones"),
+        Sentence(
+            "The register has the number under “Before” again. If you have imported a list by the other "
+            "number since, check that its rows went to the right person."
+        ),
+    ),
     "second_number": (
         Sentence("Changes of second numbers"),
         Sentence(
@@ -50,6 +67,29 @@ _SECTIONS: Mapping[str, tuple[Sentence, Sentence]] = {
     "returned_as": (
         Sentence("Joined and separated enrolments"),
         Sentence("The register has what is under “Before” again."),
+    ),
+    "class_name": (
+        Sentence("Changes of the names of classes"),
+        Sentence("The register has what is under “Before” again."),
+    ),
+    "no_mark": (
+        Sentence("Notes that no mark will be given"),
+        Sentence("This computer has what is under “Before” again."),
+    ),
+    "listed": (
+        Sentence("Subjects and own marks"),
+        Sentence("This computer has what is under “Before” again."),
+    ),
+    "feed_row": (
+        Sentence("Decisions about rows from the electronic journal"),
+        Sentence("These rows wait for a decision again, unless you keep this one."),
+    ),
+    "emblem": (
+        Sentence("The emblem"),
+        Sentence(
+            "The certificates have the earlier emblem again. If the change was right, make it again under "
+            "“Settings”."
+        ),
     ),
     "own": (
         Sentence("Slips and certificates that may have a false name"),
@@ -101,7 +141,7 @@ _SECTIONS: Mapping[str, tuple[Sentence, Sentence]] = {
 """The title and the advice of each group that is no signed list."""
 
 
-_ONE_BY_ONE = (*DETAILS, "own", "waiting", "request", "lifted")
+_ONE_BY_ONE = (*SETTINGS, "own", "waiting", "request", "lifted")
 """The groups whose rows are not ticked at first: each needs its own paper, and no preview follows."""
 
 
@@ -118,6 +158,8 @@ class SuspectRow:
 
     id: str
     pupil: Pupil | None
+    about: str = ""
+    """What the row is about, if that is no person."""
     before: Cell
     after: Cell
     earlier: Sequence[Cell] = ()
@@ -143,11 +185,11 @@ def may_decide(view: WorkspaceView, finding: Finding) -> bool:
     """Return whether the user's key may keep and undo a finding."""
     if isinstance(finding, SuspectRecord):
         return view.offers.may_change([finding.sound or [finding.record, *finding.earlier][-1]])
-    return view.offers.includes("give_names" if isinstance(finding, SuspectName) else "act_for_family")
+    return view.offers.includes("give_names" if isinstance(finding, SuspectEdit) else "act_for_family")
 
 
 def groups_of(view: WorkspaceView, findings: Sequence[Finding]) -> list[SuspectGroup]:
-    """Return the groups: names and what was done for families, then the signed lists, the newest first."""
+    """Return the groups: settings and what was done for families, then the signed lists, the newest first."""
     lists = lists_with(view, {found.entry_id for found in findings if isinstance(found, SuspectRecord)})
     paths = {bytes.fromhex(entry): signed.path for signed in lists for entry in signed.entries}
     pupils = {pupil.pseudonym: pupil for pupil in (*view.register.withdrawn, *view.register.pupils.values())}
@@ -175,25 +217,29 @@ def groups_of(view: WorkspaceView, findings: Sequence[Finding]) -> list[SuspectG
     ]
 
 
-def _section_of(finding: SuspectName | SuspectAct) -> str:
-    if isinstance(finding, SuspectName):
-        return finding.detail
+def _section_of(finding: SuspectEdit | SuspectAct | SuspectEmblem) -> str:
+    if isinstance(finding, SuspectEdit):
+        return finding.setting
+    if isinstance(finding, SuspectEmblem):
+        return "emblem"
     if finding.sort in MEANWHILE:
         return "own"
     return "consent" if finding.action == "allow" else finding.sort.removeprefix("ended_")
 
 
 def _sorted(rows: Iterable[SuspectRow]) -> list[SuspectRow]:
-    return sorted(rows, key=lambda row: (by_name(row.pupil) if row.pupil else ("", ""), row.after))
+    return sorted(rows, key=lambda row: (by_name(row.pupil) if row.pupil else sort_key(row.about), row.after))
 
 
 def _row_of(view: WorkspaceView, finding: Finding, pupil: Pupil | None) -> SuspectRow:
     name = in_address(finding.id)
-    if isinstance(finding, SuspectName):
-        before, after = (
-            _detail_text(view, finding, text) for text in (finding.change.before, finding.change.after)
-        )
-        return SuspectRow(id=name, pupil=pupil, before=Cell(before), after=Cell(after))
+    if isinstance(finding, SuspectEdit):
+        before, after = edit_texts(view, finding)
+        cell = Cell(after, former_names_text(view, finding))
+        return SuspectRow(id=name, pupil=pupil, about=edit_about(finding), before=Cell(before), after=cell)
+    if isinstance(finding, SuspectEmblem):
+        changed = Cell(say("replaced or removed"))
+        return SuspectRow(id=name, pupil=None, about=say("The emblem"), before=Cell(), after=changed)
     if isinstance(finding, SuspectAct):
         before, after = _act_texts(view, finding)
         return SuspectRow(id=name, pupil=pupil, before=Cell(before), after=Cell(after))
@@ -210,26 +256,15 @@ def _row_of(view: WorkspaceView, finding: Finding, pupil: Pupil | None) -> Suspe
     )
 
 
-def _detail_text(view: WorkspaceView, finding: SuspectName, text: str) -> str:
-    if finding.detail != "returned_as" or not text:
-        return text
-    if text == finding.pseudonym.hex():
-        return say("Did not come back")
-    return say("Came back as {person}", _person(view, text))
-
-
-def _person(view: WorkspaceView, pseudonym: str) -> str:
-    pupil = view.register.with_pupil(bytes.fromhex(pseudonym))
-    return f"{pupil.name}, {pupil.local_id}" if pupil else say("somebody who is not in the register")
-
-
 def _cell_of(view: WorkspaceView, record: Record) -> Cell:
     """Return all values of a record. An alias names the other person, and a reply the objected record."""
     fields = record.fields
     if is_withdrawal(fields):
         return Cell(translated(WORDING[RecordState.WITHDRAWN].word))
     if "other_pseudonym" in fields:
-        return Cell(f"{titled_line(record, view.record_schema)}: {_person(view, fields['other_pseudonym'])}")
+        return Cell(
+            f"{titled_line(record, view.record_schema)}: {person_text(view, fields['other_pseudonym'])}"
+        )
     if record.kind == "reply":
         about = _lines_of(view, record.pseudonym, [bytes.fromhex(fields["target"])])
         return Cell(f"{titled_line(record, view.record_schema)}: {about}")

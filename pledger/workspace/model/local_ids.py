@@ -38,11 +38,6 @@ def has_made_up_id(pupil: Pupil) -> bool:
     return not pupil.former_id and bool(re.fullmatch(r"\d{3}", digits)) and loose(prefix) in classes
 
 
-def with_own_number(pupil: Pupil, number: str) -> Pupil:
-    """Return a copy of a pupil with the school's own number in place of her made-up local id."""
-    return replace(pupil, local_id=number, former_id=pupil.local_id, id_holder=b"")
-
-
 def _class_prefix(class_name: str) -> str:
     stem = re.sub(r"^\W+", "", class_name)  # every id with # in front would be a fault
     return stem and f"{stem[:CLASS_CHARS_MAX]}-"

@@ -13,7 +13,12 @@ from pledger.drafts.rows import Draft
 from pledger.errors import ListRefused, Usage
 from pledger.workspace.importing.feed.run import problems_by_row
 from pledger.workspace.store.encrypted import SealedStore
-from pledger.workspace.store.local.feed_cases import Decision, FeedCase, note_case_decisions, received_lists
+from pledger.workspace.store.local.feed_cases import (
+    Decision,
+    FeedCase,
+    decide_rows,
+    received_lists,
+)
 from pledger.workspace.sync.catch_up import catch_up_or_raise
 from pledger.workspace.sync.colleagues.exchange import exchange_with_colleagues
 from pledger.workspace.sync.session import Session
@@ -69,7 +74,7 @@ def decide_cases(session: Session, names: Collection[str], decision: Decision) -
             )
         catch_up_or_raise(session)
         _follow(session, cases)
-    note_case_decisions(session.store, dict.fromkeys(wanted, decision))
+    decide_rows(session.store, wanted, decision, session.editor())
     exchange_with_colleagues(session)
 
 

@@ -37,6 +37,7 @@ from pledger.workspace.store.local.feed_cases import (
     CaseReason,
     FeedCase,
     FeedList,
+    note_approval,
     row_digest,
     without_erased,
 )
@@ -107,6 +108,7 @@ def run_feed(session: Session, source: FeedSource, *, dry_run: bool = False) -> 
         approve_period(session, source, rows.drafts)
     plan = with_excused(session, comparison.plan_to_sign(), () if run.is_held else rows.excused)
     run = replace(run, added=record_plan(session, plan))
+    note_approval(session.store, comparison.approved, [stored.entry_id for stored in run.added.entries])
     _send_list(session, source.name, FeedList(read_ms=now_ms, tried_ms=now_ms, cases=cases))
     return run
 
@@ -161,7 +163,8 @@ class _Comparison:
         if not self._doubt and self.plan.drafts and self._changed * DIFFERING_ONE_IN > len(drafts):
             self._doubt = MANY_DIFFER
         held = list(self._held_rows())
-        self._is_approved = self._doubt == NEW_PERIOD and any(case.decision == "follow" for case in held)
+        self.approved = [case for case in held if case.decision == "follow"]
+        self._is_approved = self._doubt == NEW_PERIOD and bool(self.approved)
         self._waiting = [
             case for case in _undecided(held) if not self._is_approved or case.key in self._before
         ]

@@ -30,6 +30,8 @@ class Thefts:
     acts: tuple[SuspectAct, ...] = ()
     pupils: frozenset[bytes] = frozenset()
     """The pupils for whom `acts` is complete."""
+    emblem: bytes = b""
+    """As in `Suspects`."""
 
     def unasked(self, index: RecordIndex) -> list[IndexedEntry]:
         """Return the stolen keys' entries about which the node has not answered yet."""
@@ -39,6 +41,8 @@ class Thefts:
 
 
 THEFTS = SealedValue("thefts", Thefts, Backup.WITH_RECORDS)
+ANNOUNCED = SealedValue("announced_thefts", frozenset[bytes], Backup.AT_ONCE)
+"""The stolen keys of which the user has been told, so that a restore does not tell her again."""
 VOUCHED = SealedValue("vouched_records", frozenset[bytes], Backup.WITH_RECORDS)
 """The hashes of the suspect records for whose values this workspace's user has vouched."""
 _CHECKED = SealedValue("checked_after_theft", frozenset[tuple[bytes, bytes]], Backup.AT_ONCE)

@@ -28,7 +28,7 @@ _FILE_BYTES_MAX = 1024 * 1024
 def note_slips(store: SealedStore, value: SealedValue[frozenset[str]], numbers: Iterable[str]) -> None:
     """Add the numbers of slips to `CANCELLED` or `OPENED`."""
     if added := set(filter(None, numbers)):
-        value.write(store, value.read(store) | added)
+        value.refresh(store, value.read(store) | added)
 
 
 def notice_path(data: bytes, home: Path) -> Path:

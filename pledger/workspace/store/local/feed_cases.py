@@ -9,7 +9,7 @@ the journal or the class register is corrected. A family's erasure reaches the l
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 from ledger import codec
 from ledger.codec import Natural
@@ -18,6 +18,7 @@ from ledger.schema.record_types import RecordSchema, applied_kind, check_fields
 from ledger.sentence import Sentence, pack
 from pledger.workspace.store.encrypted import Backup, SealedStore, SealedTable, SealedValue
 from pledger.workspace.store.from_node.hidden import ERASURE_NEWS, ErasureNews
+from pledger.workspace.store.local.edits import EDITS, Edit, Editor, Texts, note_changes, note_edits
 
 type CaseReason = Literal["held", "conflict", "missing", "withdrawn", "doubt", "pupil", "unclear"]
 """Why a feed has not signed a row.
@@ -95,11 +96,8 @@ class FeedList:
     cases: tuple[FeedCase, ...] = ()
 
     def decided(self, decisions: CaseDecisions) -> FeedList:
-        """Return the list with ``decisions`` applied to its undecided items. An earlier decision is kept."""
-        cases = (
-            replace(case, decision=decisions.get(case.name, "open")) if case.decision == "open" else case
-            for case in self.cases
-        )
+        """Return the list with ``decisions`` in place of the earlier decisions about the same cases."""
+        cases = (replace(case, decision=decisions.get(case.name, case.decision)) for case in self.cases)
         return replace(self, cases=tuple(cases))
 
 
@@ -124,7 +122,7 @@ def received_lists(store: SealedStore) -> dict[bytes, FeedLists]:
 
 def decisions_for(store: SealedStore, feed: bytes) -> CaseDecisions:
     """Return the staff's decisions about the doubtful rows of the automatic import with the key ``feed``."""
-    cases = (case for listed in received_lists(store).get(feed, {}).values() for case in listed.cases)
+    cases = cases_in(received_lists(store).get(feed, {}))
     return {case.name: case.decision for case in cases if case.decision != "open"}
 
 
@@ -138,7 +136,8 @@ def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists, now_ms: int
         source: replace(listed, read_ms=min(listed.read_ms, now_ms), tried_ms=min(listed.tried_ms, now_ms))
         for source, listed in lists.items()
     }
-    decisions = decisions_for(store, feed)
+    undecided = {case.name for case in cases_in(lists) if case.decision == "open"}
+    decisions = {name: word for name, word in decisions_for(store, feed).items() if name in undecided}
     _RECEIVED.write(store, received_lists(store) | {feed: _decided(lists, decisions)})
 
 
@@ -149,20 +148,57 @@ def delete_other_feed_lists(store: SealedStore, feeds: set[bytes]) -> None:
         _RECEIVED.write(store, {feed: lists for feed, lists in received.items() if feed in feeds})
 
 
+def cases_in(lists: FeedLists) -> Iterator[FeedCase]:
+    """Yield the cases of all sources of a feed."""
+    return (case for listed in lists.values() for case in listed.cases)
+
+
+def all_cases(store: SealedStore) -> list[FeedCase]:
+    """Return all rows of feeds that this computer keeps."""
+    return [
+        case for lists in (OWN_LISTS.read(store), *received_lists(store).values()) for case in cases_in(lists)
+    ]
+
+
+def decide_rows(store: SealedStore, names: Iterable[str], decision: Decision, by: Editor) -> None:
+    """Store a person's decision about some open rows."""
+    texts = dict.fromkeys(map(bytes.fromhex, names), decision)
+    with store.writing():
+        note_changes(store, "feed_row", {}, texts, by)
+        set_decision_texts(store, texts)
+
+
 def note_case_decisions(store: SealedStore, decisions: CaseDecisions) -> None:
-    """Store decisions about a feed's doubtful rows, in own and in received lists. Skip unknown rows."""
-    if not decisions:
-        return
-    if own := OWN_LISTS.read(store):
-        OWN_LISTS.write(store, _decided(own, decisions))
-    if received := received_lists(store):
-        _RECEIVED.write(store, {feed: _decided(lists, decisions) for feed, lists in received.items()})
+    """Store colleagues' decisions about a feed's rows. Skip the rows that are unknown or decided."""
+    if decisions:
+        cases = (case for case in all_cases(store) if case.decision == "open" and case.name in decisions)
+        set_decision_texts(store, {bytes.fromhex(case.name): decisions[case.name] for case in cases})
+
+
+def decision_texts(cases: Iterable[FeedCase]) -> Texts:
+    """Return the decisions about some cases as the values of the setting "feed_row"."""
+    return {bytes.fromhex(case.name): "" if case.decision == "open" else case.decision for case in cases}
+
+
+def set_decision_texts(store: SealedStore, texts: Texts) -> None:
+    """Replace the decisions about some rows, in own and in received lists."""
+    decisions = {subject.hex(): cast(Decision, text or "open") for subject, text in texts.items()}
+    OWN_LISTS.refresh(store, _decided(OWN_LISTS.read(store), decisions))
+    received = received_lists(store).items()
+    _RECEIVED.refresh(store, {feed: _decided(lists, decisions) for feed, lists in received})
+
+
+def note_approval(store: SealedStore, cases: Iterable[FeedCase], entry_ids: Iterable[bytes]) -> None:
+    """Note that a feed has signed some entries because staff have approved these cases."""
+    decided = EDITS["feed_row"].read(store)
+    edits = (edit for case in cases for edit in decided.get(bytes.fromhex(case.name), ())[-1:])
+    if keys := {key: time_ms for edit in edits for key, time_ms in edit.keys.items()}:
+        note_edits(store, "approval", dict.fromkeys(entry_ids, Edit(before="", after="approved", keys=keys)))
 
 
 def has_cases(store: SealedStore) -> bool:
     """Return whether this computer keeps any row of a feed."""
-    feeds = (OWN_LISTS.read(store), *received_lists(store).values())
-    return any(listed.cases for lists in feeds for listed in lists.values())
+    return bool(all_cases(store))
 
 
 def drop_erased_rows(store: SealedStore, record_schema: RecordSchema) -> None:

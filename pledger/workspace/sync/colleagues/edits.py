@@ -1,101 +1,116 @@
-"""Keeps what a stolen key has changed without a record, such as a name, out of the class register.
+"""Keeps what a stolen key has changed without a record, such as a name, out of the school's work.
 
-Each computer notes from which colleague a new `Detail` has come, and passes that on with it. A thief can add
-keys to such a note, but cannot remove his own. Once the theft is known, each computer sets the detail back
-until staff keep it, so that nothing is signed, certified or printed with it.
-
-Rejected: marking the name as suspect. Every page and file that has a name would have to check that.
+Each computer notes from which colleague a new value of a `Setting` has come, and passes that on with it. A
+thief can add keys to such a note, but cannot remove his own. Once the theft is known, each computer sets the
+value back until staff keep it, so that nothing is signed, certified or printed with it. See ADR 0044.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 
-from pledger.workspace.model.pupil import Detail, Pupil
 from pledger.workspace.store.encrypted import SealedStore
-from pledger.workspace.store.local.renamings import (
-    DETAILS,
-    RENAMINGS,
-    Renaming,
-    note_renamings,
-    suspect_renamings,
+from pledger.workspace.store.local.edits import (
+    EDITS,
+    Edit,
+    Setting,
+    Texts,
+    forget_edits,
+    note_edits,
+    suspect_edits,
 )
 from pledger.workspace.sync.colleagues.file import ColleagueFile
+from pledger.workspace.sync.colleagues.settings import SETTINGS
 from pledger.workspace.sync.session import Session
 
 
-def renamings_to_pass_on(store: SealedStore) -> dict[Detail, dict[bytes, Renaming]]:
+def edits_to_pass_on(store: SealedStore) -> dict[Setting, dict[bytes, Edit]]:
     """Return the newest changes for a colleague's file, without the values that they have replaced."""
     return {
-        detail: {
-            pseudonym: replace(changes[-1], before="")
-            for pseudonym, changes in sorted(RENAMINGS[detail].read(store).items())
-        }
-        for detail in DETAILS
+        setting: {subject: replace(edits[-1], before="") for subject, edits in sorted(known.items())}
+        for setting, table in EDITS.items()
+        if (known := table.read(store))
     }
 
 
-def take_renamings(session: Session, file: ColleagueFile, writer: bytes, lines: Sequence[Pupil]) -> None:
-    """Note the details that a colleague's file has just changed, and follow her decisions on suspect ones.
+@contextmanager
+def taking_edits(session: Session, file: ColleagueFile, writer: bytes) -> Iterator[None]:
+    """Note all that the block changes by a colleague's file, and follow her decisions on suspect changes.
 
-    ``lines`` are the pupils from before the file was read.
+    Everything is one transaction, so a value is never stored without its source. Without a ``writer`` the
+    file is the user's own backup, which brings its own notes.
     """
-    for detail in DETAILS:
-        _take(session, file, writer, detail, {line.pseudonym: line.detail(detail) for line in lines})
-    set_details_back(session)
+    store = session.store
+    offered = {name: texts for name, access in SETTINGS.items() if writer and (texts := access.offered(file))}
+    with store.writing():
+        before = {setting: SETTINGS[setting].here(session) for setting in offered}
+        yield
+        for setting, texts in offered.items():
+            _take(session, file, writer, setting, before=before[setting], offered=texts)
+        if approvals := file.edits.get("approval"):
+            known = EDITS["approval"].read(store)
+            new = {entry: edit for entry, edit in approvals.items() if edit not in known.get(entry, ())}
+            note_edits(store, "approval", new)
+        if "feed_row" in offered:
+            rows = SETTINGS["feed_row"].here(session)
+            forget_edits(store, "feed_row", lambda subject: subject not in rows)
+        if offered:
+            set_back(session)
 
 
 def _take(
-    session: Session, file: ColleagueFile, writer: bytes, detail: Detail, before: Mapping[bytes, str]
+    session: Session, file: ColleagueFile, writer: bytes, setting: Setting, *, before: Texts, offered: Texts
 ) -> None:
     store = session.store
-    known = RENAMINGS[detail].read(store)
-    undecided = suspect_renamings(store, detail)
-    now = {pupil.pseudonym: pupil.detail(detail) for pupil in session.register.pupils.values()}
+    known = EDITS[setting].read(store)
+    undecided = suspect_edits(store, setting)
+    now = SETTINGS[setting].here(session)
+    now_ms = session.now_ms()
     texts = dict[bytes, str]()
-    notes = dict[bytes, Renaming]()
-    for pupil in file.pupils:
-        pseudonym = pupil.pseudonym
-        text = pupil.detail(detail)
-        if pseudonym not in before or pseudonym not in now:
+    notes = dict[bytes, Edit]()
+    for subject, text in offered.items():
+        if subject not in now or (SETTINGS[setting].is_of_register and subject not in before):
             continue
-        theirs = file.renamings.get(detail, {}).get(pseudonym, Renaming(before="", after=text, keys={}))
-        if theirs.after != text and pseudonym in known:  # her computer has set the detail back
-            texts[pseudonym] = before[pseudonym]
+        old = before.get(subject, "")
+        theirs = file.edits.get(setting, {}).get(subject) or Edit(before="", after=text, keys={})
+        if theirs.after != text and subject in known:  # her computer has set the value back
+            texts[subject] = old
             continue
-        keys = {**(theirs.keys if theirs.after == text else {}), writer: session.now_ms()}
-        change = Renaming(before=before[pseudonym], after=text, keys=keys)
-        decides = file.pupils_use != "fill" and _decides(theirs, undecided.get(pseudonym))
-        if now[pseudonym] != before[pseudonym] or (decides and not change.is_suspect(store)):
-            texts[pseudonym] = text
-            notes[pseudonym] = change
-    note_renamings(store, detail, notes)
-    _set(session, detail, texts)
+        keys = {**(theirs.keys if theirs.after == text else {}), writer: now_ms}
+        edit = Edit(before=old, after=text, keys=keys)
+        decides = file.pupils_use != "fill" and _decides(theirs, undecided.get(subject))
+        if now[subject] != old or (decides and not edit.is_suspect(store)):
+            texts[subject] = text
+            notes[subject] = edit
+    note_edits(store, setting, notes)
+    _set(session, setting, texts)
 
 
-def _decides(theirs: Renaming, suspect: Renaming | None) -> bool:
+def _decides(theirs: Edit, suspect: Edit | None) -> bool:
     """Return whether a colleague's change keeps a suspect one, or has replaced it since it came here."""
     if suspect is None or not theirs.keys:
         return False
     return theirs.after == suspect.after or theirs.time_ms > suspect.time_ms
 
 
-def set_details_back(session: Session) -> None:
-    """Give each detail that a stolen key has changed the last value that was sound."""
-    for detail in DETAILS:
-        suspect = suspect_renamings(session.store, detail)
-        _set(session, detail, {pseudonym: change.before for pseudonym, change in suspect.items()})
+def set_back(session: Session) -> None:
+    """Give all that a stolen key has changed the last value that was sound."""
+    for setting in SETTINGS:
+        suspect = suspect_edits(session.store, setting)
+        _set(session, setting, {subject: edit.before for subject, edit in suspect.items()})
 
 
-def decide_detail(session: Session, pseudonym: bytes, detail: Detail, suspect: Renaming, text: str) -> None:
-    """Store the value that staff have chosen after a suspect change."""
-    decision = Renaming(before=suspect.after, after=text, keys={session.signer.public_key: session.now_ms()})
-    with session.store.writing():
-        note_renamings(session.store, detail, {pseudonym: decision})
-        _set(session, detail, {pseudonym: text})
+def decide_edit(session: Session, setting: Setting, subject: bytes, *, is_kept: bool) -> None:
+    """Keep or undo the suspect change of a subject, if it has one on which nobody has decided."""
+    if suspect := suspect_edits(session.store, setting).get(subject):
+        text = suspect.after if is_kept else suspect.before
+        decision = Edit(before=suspect.after, after=text, keys={session.signer.public_key: session.now_ms()})
+        with session.store.writing():
+            note_edits(session.store, setting, {subject: decision})
+            _set(session, setting, {subject: text})
 
 
-def _set(session: Session, detail: Detail, texts: Mapping[bytes, str]) -> None:
-    pupils = session.register.pupils.values() if texts else ()
-    wrong = [one for one in pupils if texts.get(one.pseudonym, one.detail(detail)) != one.detail(detail)]
-    if wrong:
-        session.write_names([pupil.with_detail(detail, texts[pupil.pseudonym]) for pupil in wrong])
+def _set(session: Session, setting: Setting, texts: Texts) -> None:
+    now = SETTINGS[setting].here(session) if texts else {}
+    if wrong := {subject: text for subject, text in texts.items() if now.get(subject, text) != text}:
+        SETTINGS[setting].write(session, wrong)

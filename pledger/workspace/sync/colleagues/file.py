@@ -7,8 +7,8 @@
     content = {made_ms: time, entries: [entry...], pupils: [line...], pupils_use: word,
                no_marks: [row...], slip_events: [event...], lists: [decision...],
                feed_lists: {source: list}, decided: {case: word}, is_names_only: true,
-               naming_keys: {staff key: naming key}, renamings: {detail: {pseudonym: change}},
-               checked: [id...]}
+               naming_keys: {staff key: naming key}, renamings: {setting: {subject: edit}},
+               checked: [id...], cancelled_slips: [number...]}
 
 Only the reader can decrypt the file, so it can be sent in any way. Anybody can encrypt a file for a public
 key. Therefore the writer signs the file, and `pledger.workspace.sync.colleagues.merge` accepts only files
@@ -25,10 +25,10 @@ from ledger.errors import Malformed, VerificationError
 from ledger.records.erasure import SlipEvent
 from ledger.sentence import Sentence
 from pledger.workspace.model.local_ids import with_id_holders
-from pledger.workspace.model.pupil import Detail, Pupil
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.store.local.edits import Edit, Setting
 from pledger.workspace.store.local.excused_marks import Noted
 from pledger.workspace.store.local.feed_cases import CaseDecisions, FeedLists
-from pledger.workspace.store.local.renamings import Renaming
 from pledger.workspace.store.local.subjects import Decisions
 from pledger.workspace.store.outbox import OutboxEntry, PackedEntry, format_stored, parse_stored
 
@@ -73,10 +73,12 @@ class ColleagueFile:
     """Whether the writer gives no records on purpose, so that the reader must not fetch them either."""
     naming_keys: dict[bytes, bytes] = field(default_factory=dict, repr=False)
     """Empty in a ledger without lasting kinds, where nobody needs them."""
-    renamings: dict[Detail, dict[bytes, Renaming]] = field(default_factory=dict)
-    """Who has last changed each name (`pledger.workspace.sync.colleagues.names`)."""
+    edits: dict[Setting, dict[bytes, Edit]] = field(default_factory=dict)
+    """Who has last changed each value (`pledger.workspace.sync.colleagues.edits`)."""
     checked: tuple[bytes, ...] = ()
     """The ids of the suspect things that the writer has dealt with."""
+    cancelled_slips: tuple[str, ...] = ()
+    """The numbers of the slips whose families need a new one."""
 
 
 class _Content(MapForm, frozen=True, omit_defaults=True):
@@ -93,8 +95,9 @@ class _Content(MapForm, frozen=True, omit_defaults=True):
     slip_events: Annotated[tuple[SlipEvent, ...], bounded(0, ITEMS_MAX)] = ()
     is_names_only: bool = False
     naming_keys: Annotated[dict[bytes, bytes], bounded(0, LISTED_MAX)] = {}  # noqa: RUF012 (copied)
-    renamings: dict[Detail, Annotated[dict[bytes, Renaming], bounded(0, ITEMS_MAX)]] = {}  # noqa: RUF012 (copied)
+    renamings: dict[Setting, Annotated[dict[bytes, Edit], bounded(0, ITEMS_MAX)]] = {}  # noqa: RUF012 (copied)
     checked: Annotated[tuple[bytes, ...], bounded(0, ITEMS_MAX)] = ()
+    cancelled_slips: Annotated[tuple[str, ...], bounded(0, ITEMS_MAX)] = ()
 
 
 def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) -> bytes:
@@ -112,7 +115,8 @@ def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) 
         decided=file.decided,
         is_names_only=file.is_names_only,
         naming_keys=file.naming_keys,
-        renamings=file.renamings,
+        renamings=file.edits,
+        cancelled_slips=file.cancelled_slips,
         checked=file.checked,
     )
     return seal_signed(crypto.SealPurpose.COLLEAGUE_FILE, codec.dump(content), writer, reader)
@@ -163,7 +167,8 @@ def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
         feed_lists=content.feed_lists,
         decided=content.decided,
         naming_keys=content.naming_keys,
-        renamings=content.renamings,
+        edits=content.renamings,
+        cancelled_slips=content.cancelled_slips,
         checked=content.checked,
         is_names_only=content.is_names_only or not content.made_ms,  # a file of `names_for` has no time
     )

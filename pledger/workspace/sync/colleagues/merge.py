@@ -15,7 +15,9 @@ from pledger.workspace.store.local.colleagues import (
     read_colleagues,
     write_colleagues,
 )
+from pledger.workspace.store.local.edits import Editor, Setting
 from pledger.workspace.store.local.excused_marks import NO_MARKS
+from pledger.workspace.store.local.families import CANCELLED, note_slips
 from pledger.workspace.store.local.feed_cases import (
     drop_erased_rows,
     note_case_decisions,
@@ -27,8 +29,8 @@ from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import is_ahead, merge_pupils, with_own_ids
 from pledger.workspace.sync.colleagues.authorship import ReceivedEntry, check_entry
 from pledger.workspace.sync.colleagues.completeness import compare_if_online, note_register_from
+from pledger.workspace.sync.colleagues.edits import taking_edits
 from pledger.workspace.sync.colleagues.file import ColleagueFile, open_colleague_file, writer_of
-from pledger.workspace.sync.colleagues.names import take_renamings
 from pledger.workspace.sync.colleagues.outgoing import for_colleague
 from pledger.workspace.sync.family_news import news_about
 from pledger.workspace.sync.session import Session
@@ -115,10 +117,13 @@ def _take_from_feed(
     new = [stored for stored in own if not session.shared.has(stored.entry_id)]
     taken = take_missing(session, ColleagueFile(entries=own))
     signed = (record.fields for stored in new for record in stored.records)
-    note_subjects(session.store, signed, session.now_ms())
+    note_subjects(session.store, signed, Editor(feed.key, session.now_ms()))
     feed = replace(feed, taken=feed.taken + taken.entries)
     if is_newest:
-        receive_lists(session.store, feed.key, file.feed_lists, session.now_ms())
+        of_feeds: tuple[Setting, ...] = ("feed_row", "approval")
+        edits = {name: file.edits.get(name, {}) for name in of_feeds}
+        with taking_edits(session, ColleagueFile(feed_lists=file.feed_lists, edits=edits), feed.key):
+            receive_lists(session.store, feed.key, file.feed_lists, session.now_ms())
         drop_erased_rows(session.store, session.record_schema)
         feed = replace(feed, names_ms=min(file.made_ms, session.now_ms()))
     write_colleagues(session.store, read_colleagues(session.store).with_colleague(feed))
@@ -138,7 +143,7 @@ def take_missing(
 
     Known pupils change only if ``colleague`` has changed them, or with ``is_own``, which means that the file
     comes from a newer copy of this workspace. ``is_checked`` says that `ReceivedEntry` has passed the records
-    already, or that they come from the user's own backup. Changes of names are noted as the ``writer``'s.
+    already, or that they come from the user's own backup. Changes of settings are noted as the ``writer``'s.
     """
     new = [
         entry
@@ -151,11 +156,11 @@ def take_missing(
             check_entry(session, stored)
         else:
             ReceivedEntry(session, stored).check_records(stored.records)
-    lines = (*session.register.withdrawn, *session.register.pupils.values()) if file.pupils else ()
-    with session.store.writing():  # a name is never stored without its source
+    with taking_edits(session, file, writer):
         pupils = _take_pupils(session, file, colleague, new, is_own=is_own)
-        if writer and lines:
-            take_renamings(session, file, writer, lines)
+        NO_MARKS.merge(session.store, file.no_marks)
+        note_decisions(session.store, file.lists)
+        note_case_decisions(session.store, file.decided)
     with session.store.writing():
         for stored in (*new, *completed):
             _tell_of_changes(session, stored)
@@ -164,9 +169,7 @@ def take_missing(
     if file.checked and file.pupils_use != "fill":
         note_checked(session.store, file.checked, writer)
     note_slip_events(session.store, file.slip_events)
-    NO_MARKS.merge(session.store, file.no_marks)
-    note_decisions(session.store, file.lists)
-    note_case_decisions(session.store, file.decided)
+    note_slips(session.store, CANCELLED, file.cancelled_slips)
     return ColleagueFileSummary(entries=len(new) + len(completed), pupils=pupils)
 
 

@@ -12,11 +12,12 @@ from pledger.workspace.store.from_node.losses import SOUGHT_COPIES
 from pledger.workspace.store.from_node.thefts import checked_by
 from pledger.workspace.store.local.colleagues import naming_keys
 from pledger.workspace.store.local.excused_marks import NO_MARKS
+from pledger.workspace.store.local.families import CANCELLED
 from pledger.workspace.store.local.feed_cases import OWN_LISTS, decisions_for
 from pledger.workspace.store.local.subjects import DECISIONS
 from pledger.workspace.store.outbox import OutboxEntry, without_hidden
+from pledger.workspace.sync.colleagues.edits import edits_to_pass_on
 from pledger.workspace.sync.colleagues.file import ColleagueFile, seal_colleague_file
-from pledger.workspace.sync.colleagues.names import renamings_to_pass_on
 from pledger.workspace.sync.session import Session
 
 
@@ -90,13 +91,19 @@ def register_file(session: Session) -> ColleagueFile:
         lists=DECISIONS.read(session.store),
         feed_lists=OWN_LISTS.read(session.store),
         naming_keys=naming_keys(session.store, session.signer) if session.record_schema.lasting else {},
-        renamings=renamings_to_pass_on(session.store),
+        edits=edits_to_pass_on(session.store),
+        cancelled_slips=tuple(sorted(CANCELLED.read(session.store))),
         checked=checked_by(session.store, session.signer.public_key),
     )
 
 
 def file_for_feed(session: Session, feed: bytes) -> ColleagueFile:
     """Return a file for an automatic import: class register, school's lists, decisions on its rows."""
-    decided = decisions_for(session.store, feed)
-    file = replace(register_file(session), renamings={}, checked=())
-    return replace(file, no_marks={}, slip_events=(), feed_lists={}, decided=decided, naming_keys={})
+    whole = register_file(session)
+    return ColleagueFile(
+        made_ms=whole.made_ms,
+        pupils=whole.pupils,
+        lists=whole.lists,
+        decided=decisions_for(session.store, feed),
+        edits={"feed_row": whole.edits.get("feed_row", {})},
+    )

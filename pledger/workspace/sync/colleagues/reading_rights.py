@@ -74,9 +74,9 @@ class ReadingRights:
         file = replace(file, pupils_use=self._pupils_use(), is_names_only=not self.scopes)
         file = replace(file, pupils=with_omissions(file.pupils, self.omissions))
         if not self._covers_all(KEY_KIND):
-            file = replace(file, slip_events=())
+            file = replace(file, slip_events=(), cancelled_slips=())
         if not self._covers_all("subject_result"):
-            file = replace(file, no_marks={})
+            file = replace(file, no_marks={}, edits={**file.edits, "no_mark": {}})
         if not self._covers_all(*self.written_here):
             file = replace(file, feed_lists={})
         return file

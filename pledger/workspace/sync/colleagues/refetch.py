@@ -23,6 +23,7 @@ from pledger.protocol.signed_request import Read
 from pledger.protocol.submission import Submission
 from pledger.workspace.store.from_node.hidden import requested_hashes
 from pledger.workspace.store.from_node.missing import MISSING, MissingRecords
+from pledger.workspace.store.local.edits import Editor
 from pledger.workspace.store.local.subjects import DECISIONS, note_subjects
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import changes_to_catch_up
@@ -83,9 +84,15 @@ class _Round:
             file = ColleagueFile(entries=(stored.with_records(self.records[entry_id]),))
             take_missing(session, file, is_checked=True)
         decided = DECISIONS.read(session.store)  # a subject that the school has removed stays removed
-        fields = (record.fields for records in self.records.values() for record in records)
-        unknown = (row for row in fields if ("subject_title", row.get("subject_title", "")) not in decided)
-        note_subjects(session.store, unknown, session.now_ms())
+        for entry_id, records in self.records.items():
+            stored = self.entries[entry_id].stored
+            fields = (record.fields for record in records)
+            unknown = (
+                row for row in fields if ("subject_title", row.get("subject_title", "")) not in decided
+            )
+            note_subjects(
+                session.store, unknown, Editor(stored.submission.entry.header.author, stored.created_ms)
+            )
         history = session.history().of_pupils(self.hidden)
         accepted = [held.record for held in history if held.state in ("accepted", "certified")]
         session.settle(changes_to_catch_up(accepted, session.settled))

@@ -219,7 +219,8 @@ def write_for_colleague(
             names.feed_lists,
             names.decided,
             names.naming_keys,
-            names.renamings,
+            names.edits,
+            names.cancelled_slips,
             names.checked,
         ],
     )

@@ -15,9 +15,9 @@ from pledger.news import News
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.refetch import MEANWHILE, SUSPECT_ACTS, AboutPupil, Suspects, ask_suspects
-from pledger.workspace.store.from_node.thefts import THEFTS, Thefts, checked_ids
+from pledger.workspace.store.from_node.thefts import ANNOUNCED, THEFTS, Thefts, checked_ids
 from pledger.workspace.sync.colleagues.completeness import queue_pupils
-from pledger.workspace.sync.colleagues.names import set_details_back
+from pledger.workspace.sync.colleagues.edits import set_back
 from pledger.workspace.sync.session import Session
 
 
@@ -72,13 +72,15 @@ def _note_keys(session: Session, answer: Suspects) -> Thefts:
         keys=frozenset(stolen.key for stolen in answer.keys),
         since_ms={stolen.key: stolen.since_hour * HOUR_MS for stolen in answer.keys},
         downloaded=readable,
+        emblem=answer.emblem,
     )
     with session.store.writing():  # a key is never stored without its news
         THEFTS.refresh(session.store, thefts)
-        set_details_back(session)
+        set_back(session)
         if readable - before.downloaded:
             queue_pupils(session, session.settled.all_pseudonyms())
-        if thefts.keys - before.keys:
+        announced = ANNOUNCED.refresh(session.store, ANNOUNCED.read(session.store) | thefts.keys)
+        if thefts.keys - before.keys - announced:
             session.screen.tell(News(code="key.stolen"))
     if answer.revision == before.revision:
         return thefts

@@ -13,7 +13,7 @@ from ledger.records.record import Record
 from ledger.records.state import Use
 from ledger.schema.record_types import is_withdrawal
 from ledger.schema.vocabulary import KEY_STOLEN
-from pledger.errors import ListRefused
+from pledger.errors import ListRefused, Usage
 from pledger.protocol.for_families import (
     DISOWN_LINK,
     END_SLIP,
@@ -23,15 +23,21 @@ from pledger.protocol.for_families import (
     SlipEnding,
 )
 from pledger.protocol.refetch import MEANWHILE, SuspectAct
-from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.model.pupil import NUMBER_TAKEN, Pupil
 from pledger.workspace.store.from_node.thefts import note_checked
 from pledger.workspace.sync.catch_up import catch_up_or_raise
-from pledger.workspace.sync.colleagues.names import decide_detail
+from pledger.workspace.sync.colleagues.edits import decide_edit
 from pledger.workspace.sync.colleagues.refetch import recover_records
 from pledger.workspace.sync.colleagues.thefts import fetch_thefts
 from pledger.workspace.sync.family_news import fetch_family_news
 from pledger.workspace.sync.session import Session
-from pledger.workspace.tasks.after_theft.findings import Choice, Finding, SuspectName, SuspectRecord
+from pledger.workspace.tasks.after_theft.findings import (
+    Choice,
+    Finding,
+    SuspectEdit,
+    SuspectEmblem,
+    SuspectRecord,
+)
 from pledger.workspace.tasks.families.forms import EnteredRequest, disown, enter
 from pledger.workspace.tasks.recording.checks import DOUBTS
 from pledger.workspace.tasks.recording.corrections import (
@@ -64,8 +70,11 @@ def follow_decisions(session: Session) -> None:
 def corrections_for(session: Session, findings: Sequence[Finding], choice: Choice) -> Batch:
     """Build the records that a choice needs, without those that the node would refuse now.
 
-    Undoing a name signs again the lasting records that honest staff have signed with it meanwhile.
+    Undoing a name signs again the lasting records that honest staff have signed with it meanwhile. Raises
+    `Usage` for a number that cannot be kept, because another pupil has got it.
     """
+    if choice == "keep":
+        _check_numbers_free(session, [found for found in findings if isinstance(found, SuspectEdit)])
     corrector = Corrector(session)
     history = session.history()
     versions = {
@@ -77,7 +86,7 @@ def corrections_for(session: Session, findings: Sequence[Finding], choice: Choic
         if isinstance(found, SuspectRecord) and (versions[found.id] or not is_withdrawal(found.record.fields))
     ]
     if choice == "undo":
-        records += _misnamed(session, [found for found in findings if isinstance(found, SuspectName)])
+        records += _misnamed(session, [found for found in findings if isinstance(found, SuspectEdit)])
 
     def build(record: Record) -> Correction:
         held = history.find(record.pseudonym, record.hash)
@@ -91,6 +100,12 @@ def corrections_for(session: Session, findings: Sequence[Finding], choice: Choic
     return _acceptable(session, build_each(records, build))
 
 
+def _check_numbers_free(session: Session, edits: Sequence[SuspectEdit]) -> None:
+    for found in edits:
+        if found.setting == "own_number" and (owner := session.register.pupils.get(found.edit.after)):
+            raise Usage(NUMBER_TAKEN, local_id=owner.local_id, name=owner.name)
+
+
 def _version_to_keep(found: SuspectRecord, choice: Choice) -> Record | None:
     """Return the version of a fact that is in force after a choice; None if the fact is withdrawn then."""
     if choice == "keep":
@@ -98,10 +113,10 @@ def _version_to_keep(found: SuspectRecord, choice: Choice) -> Record | None:
     return found.earlier[0] if choice == "earlier" else found.sound
 
 
-def _misnamed(session: Session, names: Sequence[SuspectName]) -> list[Record]:
+def _misnamed(session: Session, names: Sequence[SuspectEdit]) -> list[Record]:
     """Return the sound lasting records that are signed with one of these suspect names."""
     kinds = session.record_schema.lasting
-    wrong = {found.pseudonym: found.change.after for found in names if kinds and found.detail == "name"}
+    wrong = {found.pseudonym: found.edit.after for found in names if kinds and found.setting == "name"}
     history = session.history()
     signed = SignedNames(session, history)
     records = (held.record for held in history.of_pupils(wrong, None, kinds))
@@ -134,10 +149,12 @@ def settle(session: Session, finding: Finding, choice: Choice) -> EnteredRequest
     Raises `ProblemAnswer` if the node refuses.
     """
     match finding:
-        case SuspectName(pseudonym=pseudonym, detail=detail, change=change):
-            decide_detail(
-                session, pseudonym, detail, change, change.after if choice == "keep" else change.before
-            )
+        case SuspectEdit(setting=setting, subject=subject):
+            decide_edit(session, setting, subject, is_kept=choice == "keep")
+            if setting == "name":
+                decide_edit(session, "former_names", subject, is_kept=choice == "keep")
+        case SuspectEmblem():
+            note_checked(session.store, [finding.id], session.signer.public_key)
         case SuspectAct(sort=sort):
             pupil = session.register.with_pupil(finding.pseudonym)
             assert pupil is not None  # the node is asked only about the register's pupils

@@ -7,15 +7,17 @@ from typing import Literal
 
 from ledger import codec
 from ledger.records.portfolio import record_identity
-from ledger.records.record import Record
+from ledger.records.record import PSEUDONYM_BYTES, Record
 from ledger.records.requests import KEY_KIND
 from ledger.records.rights import is_kept_by
 from ledger.records.state import Use
 from ledger.schema.record_types import is_withdrawal
 from pledger.protocol.refetch import MEANWHILE, SuspectAct
-from pledger.workspace.model.pupil import Detail
 from pledger.workspace.store.from_node.thefts import THEFTS, checked_ids
-from pledger.workspace.store.local.renamings import DETAILS, Renaming, suspect_names, suspect_renamings
+from pledger.workspace.store.local.edits import Edit, Setting, suspect_edits, suspect_values
+from pledger.workspace.store.local.excused_marks import no_mark_in
+from pledger.workspace.store.local.feed_cases import all_cases
+from pledger.workspace.sync.colleagues.settings import SETTINGS
 from pledger.workspace.view.workspace_view import WorkspaceView
 
 type Choice = Literal["keep", "undo", "earlier", "done"]
@@ -56,20 +58,30 @@ class SuspectRecord:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SuspectName:
-    """A change of a name or another detail, which the class register has set back."""
+class SuspectEdit:
+    """A change of a name or another setting, which this computer has set back."""
 
+    setting: Setting
+    subject: bytes
+    edit: Edit
     pseudonym: bytes
-    detail: Detail
-    change: Renaming
+    """The pupil whom the value is about; empty for the school's lists."""
 
     @property
     def id(self) -> bytes:
-        """A hash that differs for each pupil and change."""
-        return sha256(codec.dump([self.pseudonym, self.detail, self.change])).digest()
+        """A hash that differs for each subject and change."""
+        return sha256(codec.dump([self.subject, self.setting, self.edit])).digest()
 
 
-type Finding = SuspectRecord | SuspectName | SuspectAct
+@dataclass(frozen=True, slots=True)
+class SuspectEmblem:
+    """A change of the emblem, which the node has set back."""
+
+    id: bytes
+    pseudonym: bytes = b""
+
+
+type Finding = SuspectRecord | SuspectEdit | SuspectAct | SuspectEmblem
 
 
 def choices_for(finding: Finding) -> tuple[Choice, ...]:
@@ -81,29 +93,26 @@ def choices_for(finding: Finding) -> tuple[Choice, ...]:
             return "keep", "undo", "earlier"
         case SuspectAct(sort="slip") | SuspectAct(sort="request", action="allow"):
             return ("undo",)
-        case SuspectAct(sort="link" | "ended_slip") | SuspectAct(action="allow"):
+        case SuspectAct(sort="link" | "ended_slip") | SuspectAct(action="allow") | SuspectEmblem():
             return ("done",)
     return "keep", "undo"
 
 
 def find_suspect(view: WorkspaceView) -> list[Finding]:
-    """Return the open findings: names, then what was done for families, then records."""
+    """Return the open findings: settings, then what was done for families, then records."""
     thefts = THEFTS.read(view.store)
     if not thefts.keys:
         return []
     checked = checked_ids(view.store)
-    names = suspect_names(view.store)
+    names = suspect_values(view.store, "name")
     misnamed = {
         pupil.pseudonym
         for pupil in view.register.pupils.values()
         if names.get(pupil.pseudonym, set()) - {pupil.name}
     }
     return [
-        *(
-            SuspectName(pseudonym=pseudonym, detail=detail, change=change)
-            for detail in DETAILS
-            for pseudonym, change in suspect_renamings(view.store, detail).items()
-        ),
+        *_edits(view),
+        *map(SuspectEmblem, {thefts.emblem} - {b"", *checked}),
         *(
             act
             for act in thefts.acts
@@ -111,6 +120,28 @@ def find_suspect(view: WorkspaceView) -> list[Finding]:
         ),
         *_records(view, view.history.suspect_entries, checked),
     ]
+
+
+def _edits(view: WorkspaceView) -> Iterator[SuspectEdit]:
+    """Yield the suspect changes of settings. The former names of a renamed pupil go with her name."""
+    renamed = suspect_edits(view.store, "name")
+    rows = {bytes.fromhex(case.name): case.pseudonym for case in all_cases(view.store)}
+    for setting in SETTINGS:
+        for subject, edit in suspect_edits(view.store, setting).items():
+            match setting:
+                case "former_names" if subject in renamed:
+                    continue
+                case "feed_row" if subject not in rows:
+                    continue
+                case "feed_row":
+                    pseudonym = rows[subject]
+                case "no_mark":
+                    pseudonym = no_mark_in(subject).portfolio
+                case "listed":
+                    pseudonym = b""
+                case _:
+                    pseudonym = subject[:PSEUDONYM_BYTES]
+            yield SuspectEdit(setting=setting, subject=subject, edit=edit, pseudonym=pseudonym)
 
 
 def suspect_objections(view: WorkspaceView) -> set[bytes]:

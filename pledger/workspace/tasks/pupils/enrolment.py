@@ -45,7 +45,7 @@ from pledger.drafts.rows import (
 )
 from pledger.errors import CellProblem, ListRefused, Usage
 from pledger.i18n import family_languages, say
-from pledger.workspace.model.local_ids import id_in_class, with_own_number
+from pledger.workspace.model.local_ids import id_in_class
 from pledger.workspace.model.pupil import (
     LEVEL,
     NUMBER_TAKEN,
@@ -450,7 +450,7 @@ class _ChildFinder:
 
     def _with_own_number(self, row: Row, pupil: Pupil) -> ListedChild:
         """Build the list entry for a pupil whose made-up local id is replaced by the row's number."""
-        numbered = with_own_number(pupil, row.cells[LOCAL_ID])
+        numbered = pupil.with_detail("own_number", row.cells[LOCAL_ID])
         self._similar.add(numbered.local_id)
         self._seen |= {pupil.local_id, numbered.local_id}
         return ListedChild(

@@ -42,7 +42,7 @@ from pledger.i18n import translated
 from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
 from pledger.protocol.signed_request import ask_hidden, ask_read
 from pledger.workspace.store.history import UNSHOWN
-from pledger.workspace.store.local.renamings import suspect_renamings
+from pledger.workspace.store.local.edits import suspect_edits
 from pledger.workspace.store.local.subjects import read_lists
 from pledger.workspace.store.outbox import PREFIX_MIN, OutboxEntry
 from pledger.workspace.sync.catch_up import catch_up
@@ -348,7 +348,7 @@ class Corrector:
 
     @cached_property
     def _suspect_names(self) -> set[str]:
-        return {change.after for change in suspect_renamings(self._session.store, "name").values()}
+        return {change.after for change in suspect_edits(self._session.store, "name").values()}
 
     def _present_name(self, record: Record) -> str:
         """Return the name that the register has for a lasting record's person; "" for another kind."""

@@ -338,7 +338,7 @@ def record_plan(session: Session, plan: ListPlan, *, named: PupilNames = NOBODY)
     settled = changes_of(plan.recorded, session.register, named)
     result = record_drafts(session, plan.drafts, plan.records, named=named, settled=settled)
     if plan.excused and not result.is_refused:
-        set_no_marks(session.store, plan.excused, session.now_ms(), is_noted=True)
+        set_no_marks(session.store, plan.excused, session.editor(), is_noted=True)
     return replace(result, not_signed=plan.known)
 
 

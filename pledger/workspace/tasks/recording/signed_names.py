@@ -10,7 +10,7 @@ from ledger.records.slip import name_secret
 from pledger.protocol.messages import ProblemAnswer
 from pledger.workspace.store.history import History
 from pledger.workspace.store.local.colleagues import naming_keys
-from pledger.workspace.store.local.renamings import RENAMINGS
+from pledger.workspace.store.local.edits import EDITS
 from pledger.workspace.sync.lasting_links import ensure_links
 from pledger.workspace.sync.session import Session
 
@@ -57,5 +57,5 @@ class SignedNames:
         register = self._session.register
         for line in filter(None, (register.person(pseudonym), register.with_pupil(pseudonym))):
             yield line.name
-            for change in RENAMINGS["name"].read(self._session.store).get(line.pseudonym, ()):
+            for change in EDITS["name"].read(self._session.store).get(line.pseudonym, ()):
                 yield from (change.before, change.after)

@@ -28,7 +28,7 @@ def add_subject(session: Session, typed: str, *, is_apart: bool = False) -> None
         ).with_advice("subject.similar")
     if listed and not (is_apart and line_key(listed) != line_key(text)):
         raise Usage("the list has this subject already, as “{name}”", listed)
-    decide(session.store, "subject_title", [text], "apart" if listed else "listed", session.now_ms())
+    decide(session.store, "subject_title", [text], "apart" if listed else "listed", session.editor())
 
 
 def add_marks(session: Session, typed: Sequence[str]) -> None:
@@ -39,7 +39,7 @@ def add_marks(session: Session, typed: Sequence[str]) -> None:
     texts = [_checked(session, "value", text) for text in typed]
     lists = read_lists(session.store)
     new = [text for text in texts if not lists.own_mark(text)]
-    decide(session.store, "value", new, "listed", session.now_ms())
+    decide(session.store, "value", new, "listed", session.editor())
 
 
 def remove_from_list(session: Session, name: ListName, typed: str) -> None:
@@ -54,10 +54,10 @@ def remove_from_list(session: Session, name: ListName, typed: str) -> None:
     spelled = lists.own_mark if name == "value" else lists.subject
     names = [
         other
-        for listed_in, other in DECISIONS.read(session.store)
-        if listed_in == name and spelled(other) == text
+        for list_name, other in DECISIONS.read(session.store)
+        if list_name == name and spelled(other) == text
     ]
-    decide(session.store, name, names, "removed", session.now_ms())
+    decide(session.store, name, names, "removed", session.editor())
 
 
 def _checked(session: Session, name: ListName, typed: str) -> str:

@@ -24,5 +24,5 @@ def test_a_note_from_a_clock_that_is_years_ahead_can_be_undone(clerk: Clerk) -> 
     mark, now_ms = NoMark(b"p" * 32, "algebra", "2024/2025", "q1"), 1_700_000_000_000
     with at_work(clerk) as session:
         NO_MARKS.merge(session.store, {mark: (3 * now_ms, True)})
-        set_no_marks(session.store, [mark], now_ms, is_noted=False)
+        set_no_marks(session.store, [mark], session.editor(), is_noted=False)
         assert not without_mark(NO_MARKS.read(session.store))

@@ -7,7 +7,7 @@ import pytest
 
 from pledger.drafts.names import commonest_spellings, with_comma
 from pledger.workspace.store.from_node.hidden import SETTLED
-from pledger.workspace.store.local.renamings import RENAMINGS
+from pledger.workspace.store.local.edits import EDITS
 from pledger.workspace.store.register import _PUPILS, merge_pupils, read_register, write_register
 from pledger.workspace.sync.family_news import forget_former_names
 from tests.support.clerks import AS_CLASS, AWARD_FIELDS, NOTICE, RESULTS, Clerk
@@ -95,7 +95,7 @@ def test_former_names_go_with_the_last_enrolment(clerk: Clerk) -> None:
         SETTLED.put(session.store, {one.record: True for one in tihon.enrolments})
         forget_former_names(session)
     assert found(clerk, TIHON) == [] and found(clerk, "Сказкина") == ["7a-01"]
-    assert tihon.pseudonym not in RENAMINGS["name"].read(clerk.store)
+    assert tihon.pseudonym not in EDITS["name"].read(clerk.store)
 
 
 def test_do_not_sign_changes_nothing_and_sign_changes_all(clerk: Clerk) -> None:
