@@ -221,7 +221,7 @@ PROBLEMATIC = (ListMalformed, ListRefused, RowsLeftOut, SchemaMistakes, NoSample
 """The errors that have a list of `CellProblem`."""
 
 
-UNVOUCHED = "record.suspect"
+UNVOUCHED = "record.disputed"
 """A correction would repeat the values of a suspect record, and nobody has vouched for them."""
 WITHDRAWN = "outbox.withdrawn"
 """Reason why this computer did not send a waiting entry. It is not a rule of the ledger."""

@@ -19,8 +19,9 @@ from ledger.crypto import SigningKey
 from ledger.days import day_number
 from ledger.errors import LedgerError, MissingData
 from ledger.records.record import Record
-from ledger.records.requests import PAPER, slip_id
+from ledger.records.requests import slip_id
 from ledger.records.slip import draw_digits, family_key, link_key, share_of, slip_key
+from pledger.protocol.for_families import END_SLIP, ENTER_FORM, PaperForm, SlipEnding
 from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable
 from pledger.protocol.signed_request import Asker, Query, ask_query, ask_scopes
 from pledger.workspace.tasks.families.forms import enter, family_of, resume_for
@@ -240,7 +241,11 @@ class Families:
         family.may_be_restricted = True
         with at_work(self.region.clerks[0]) as session, self._withdrawing(*family.shared) as answers:
             pupil = session.known_pupil(family.pupil)
-            entered = enter(session, pupil, PAPER, action="restrict", arguments={"scope": "showing"}, **form)
+            entered = enter(
+                session,
+                ENTER_FORM,
+                PaperForm(pupil.pseudonym, action="restrict", arguments={"scope": "showing"}, **form),
+            )
         self._promise_act(f"the paper form of {family.pupil}", family, entered.record, answers)
 
     def erase(self, family: Family) -> None:
@@ -268,7 +273,11 @@ class Families:
             self.region.confirmed.release(f"{text} {family.pupil}")
         with self._withdrawing(*own) as answers, at_work(self.region.clerks[0]) as session:
             family.may_be_barred = True
-            enter(session, session.known_pupil(family.pupil), "end_slip", slip=slip, reason="court")
+            enter(
+                session,
+                END_SLIP,
+                SlipEnding(session.known_pupil(family.pupil).pseudonym, slip=slip, reason="court"),
+            )
         family.is_barred = True
         self._note_if_unsaved(family, answers)
         if answers.is_request_confirmed:

@@ -62,21 +62,21 @@ erased+expired           -    -    -    -      -      -     -      -    -     - 
 
 misfiled+hidden          -    -    -    -      -      -     -      -    -     -       -        -     8    8
 misfiled+after_leaving   -    -    -    -      -      -     -      -    -     -       -        -     8    .
-misfiled+suspect         -    yes  yes  -      -      -     -      -    -     -       -        -     8    8
+misfiled+suspect         -    yes  yes  -      -      -     -      -    -     -       -        -     1    8
 misfiled+restricted      -    yes  yes  -      -      -     -      -    -     -       -        -     8    8
 misfiled+expired         -    yes  yes  -      -      -     -      -    -     -       -        -     8    8
 misfiled+unsent          -    here -    -      -      -     -      -    -     -       -        .     .    .
 
 withdrawn+hidden         -    -    -    yes    -      -     -      -    -     -       -        -     8    8
 withdrawn+after_leaving  -    -    -    -      -      -     -      -    -     -       -        -     8    .
-withdrawn+suspect        -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+withdrawn+suspect        -    yes  yes  yes    -      -     -      -    -     -       -        -     1    8
 withdrawn+restricted     -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
 withdrawn+expired        -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
 withdrawn+unsent         -    here -    -      -      -     -      -    -     -       -        .     .    .
 
 corrected+hidden         -    -    -    yes    -      -     -      -    -     -       -        -     8    8
 corrected+after_leaving  -    -    -    -      -      -     -      -    -     -       -        -     8    .
-corrected+suspect        -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
+corrected+suspect        -    yes  yes  yes    -      -     -      -    -     -       -        -     1    8
 corrected+restricted     -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
 corrected+expired        -    yes  yes  yes    -      -     -      -    -     -       -        -     8    8
 corrected+unsent         -    here -    -      -      -     -      -    -     -       -        .     .    .

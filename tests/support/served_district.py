@@ -13,6 +13,7 @@ from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
 from ledger.records.slip import slip_key
 from node.scheduler import finish
 from pledger.protocol.environment import HOUR_MS
+from pledger.protocol.for_families import ADD_SLIP, END_SLIP, ENTER_FORM
 from pledger.protocol.signed_request import ask_erasure_proofs
 from pledger.workspace.tasks.families.forms import EnteredRequest, enter
 from tests.support.agencies import Agency, Nodes, ServedNode
@@ -65,7 +66,10 @@ class District:
 
     def enter(self, local_id: str, name: str, by: Clerk | None = None, **arguments: Any) -> EnteredRequest:
         with at_work(by or self.clerk) as session:
-            return enter(session, session.known_pupil(local_id), name, **arguments)
+            action = next(one for one in (ADD_SLIP, END_SLIP, ENTER_FORM) if one.name == name)
+            return enter(
+                session, action, action.question(session.known_pupil(local_id).pseudonym, **arguments)
+            )
 
     def form(self, local_id: str, action: str, arguments: dict[str, Any], **by: Clerk) -> EnteredRequest:
         form = {"scan": os.urandom(32), "signed_on": today().isoformat(), "slip": ""}

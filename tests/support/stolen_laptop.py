@@ -6,8 +6,8 @@ from typing import Any
 
 from ledger.origin import Place
 from ledger.records.record import SALT_BYTES, Record, make_record
-from ledger.records.requests import PAPER
 from ledger.tlog.proof import parse_proof
+from pledger.protocol.for_families import ENTER_FORM, PaperForm
 from pledger.workspace.tasks.families.forms import EnteredRequest, countersign, enter, find_waiting
 from pledger.workspace.tasks.recording.submit import sign_entries, submit_entries
 from tests.support.clerks import Clerk, exchange, live_records, sign_marks
@@ -83,7 +83,11 @@ def enter_form(clerk: Clerk, pupil: str, action: str, scan: bytes = b"", **argum
     """Enter a form that a family has signed today."""
     with at_work(clerk) as session:
         form = {"scan": scan or os.urandom(32), "signed_on": session.now().date().isoformat(), "slip": ""}
-        return enter(session, session.known_pupil(pupil), PAPER, action=action, arguments=arguments, **form)
+        return enter(
+            session,
+            ENTER_FORM,
+            PaperForm(session.known_pupil(pupil).pseudonym, action=action, arguments=arguments, **form),
+        )
 
 
 def confirm(clerk: Clerk, number: str) -> bytes:

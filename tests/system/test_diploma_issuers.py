@@ -19,17 +19,19 @@ from pledger.protocol.letterhead import EMBLEM, EmblemRequest, ask_letterheads, 
 from pledger.protocol.messages import ProblemAnswer
 from tests.support.agencies import SCHOOL, Agency, Nodes, wait_for
 from tests.support.canaries import found_in
-from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.clerks import Clerk, clerk_of, colleague_of, grant
 from tests.support.decrypted import opened_by
 from tests.support.diplomas import ANA, BRUNO, institute_schema
 from tests.support.emblems import picture
 from tests.support.family_client import ask_family
 from tests.support.family_slips import ask_node
 from tests.support.memory_ledger import key
+from tests.support.office_client import unlocked_office
 from tests.support.operator_commands import founded, public, say
 from tests.support.programs import FIRST_DAY, NOTICE, program_of
-from tests.support.pupil_changes import at_work
+from tests.support.pupil_changes import at_work, rename
 from tests.support.rest import at_rest
+from tests.support.stolen_laptop import NOTHING_LEFT, School, decide
 
 pytestmark = pytest.mark.slow
 
@@ -181,3 +183,28 @@ def test_not_even_the_nodes_key_puts_another_name_into_a_wallets_file(university
     )
     said = university.verify(university.clerk.file("forged.json", open_badge.award_text(forged)), 1)
     assert "staff did not sign this name" in " ".join(said.split())
+
+
+@pytest.mark.parametrize("button", ["Keep", "Undo"])
+def test_a_thiefs_link_and_emblem_never_become_sound(university: University, button: str) -> None:
+    clerk = university.clerk
+    honest, signed = university.award("Diving"), university.award("Welding")
+    with at_work(clerk) as session:
+        session.ask(partial(EMBLEM.ask, EmblemRequest(UNIT, picture())))
+    university.award("Rowing")
+    school = School(clerk, colleague_of(clerk, "laptop"))
+    school.steal()
+    rename(school.laptop, "ana", "Eve Thief")
+    [again] = program_of(school.laptop).correct(signed.record_id, {}, reason="entered_in_error").records
+    [thiefs] = program_of(school.laptop).certificates(again.id)
+    with at_work(school.laptop) as session:
+        for image in (picture("JPEG"), b""):
+            session.ask(partial(EMBLEM.ask, EmblemRequest(UNIT, image)))
+    school.report()
+    assert university.ask(honest, "shown")["emblem"] == emblem_address(picture())
+    with unlocked_office(clerk.home) as office:
+        decide(office, "Done", "The emblem")
+        decide(office, button, "Welding")
+        office.press("Sign")
+        assert NOTHING_LEFT in office.get("suspect")
+    assert university.ask(thiefs, "shown")["fate"] == "suspect"

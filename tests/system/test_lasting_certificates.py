@@ -20,6 +20,7 @@ from ledger.records.requests import slip_id
 from ledger.records.slip import link_key, name_hash, name_secret, open_name, seal_name, slip_key
 from node.records.family import links
 from pledger import Certificate, Fact, Newcomer
+from pledger.protocol.for_families import END_SLIP, SlipEnding
 from pledger.protocol.lasting import LinkTerms, ask_to_issue
 from pledger.protocol.messages import ProblemAnswer
 from pledger.workspace.store.local.colleagues import naming_keys, note_naming_keys
@@ -427,7 +428,7 @@ def test_a_link_that_its_holder_has_ended_does_not_return_after_her_slip_has_end
     end(slip, hers)
     with at_work(institute.clerk) as session:
         lost = slip_id(slip_key(slip.seed).public_key)
-        enter(session, session.known_pupil("ana"), "end_slip", slip=lost, reason="court")
+        enter(session, END_SLIP, SlipEnding(session.known_pupil("ana").pseudonym, slip=lost, reason="court"))
     institute.restore(restore)
     meet(institute.clerk)
     assert PAUSED in institute.verify(hers, 3)

@@ -14,8 +14,10 @@ number than the workspace knows was written by another workspace with the same k
 import hashlib
 import io
 import json
+import os
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from ledger import codec
@@ -23,6 +25,7 @@ from ledger.days import day_number
 from ledger.errors import Conflict, LedgerError, StoreError
 from ledger.sentence import pack
 from pledger.base import system
+from pledger.base.drives import on_drive
 from pledger.base.files import (
     read_file,
 )
@@ -39,7 +42,6 @@ from pledger.workspace.store.local.backup_folder import (
     RENEWAL,
     SCAN_FILES,
     RenewalState,
-    check_folder,
     folder_in_environment,
     state_in_force,
 )
@@ -67,11 +69,7 @@ def choose_backup_folder(session: Session, folder: Path) -> list[News]:
         return []
     state = before.moved_to(folder, session.workspace.home)
     named = folder_in_environment()
-    if (
-        named
-        and not state.is_at(named)
-        and check_folder(named, session.workspace.home)[0] != Path(state.folder)
-    ):
+    if named and on_drive(named, partial(os.path.realpath, named)) != state.folder:
         raise Usage("{variable} names another backup folder: change or remove it", system.BACKUP_VARIABLE)
     check_may_back_up_in(session, state)
     _renew(session, replace(state, checked_on=0, problem=""))

@@ -86,7 +86,8 @@ class Commands:
         return self._change(record, "correct", record.entry or record.id)
 
     def _correct(self, record: Signed) -> Outcome:
-        return self._change(record, "correct", record.id, f"{record.result_field}={record.next_result}")
+        cell = f"{record.result_field}={record.next_result}"
+        return self._change(record, "correct", record.id, cell, "--reason", "key_stolen")
 
     def _withdraw(self, record: Signed, name: str) -> Outcome:
         return self._change(record, "withdraw", name, "--reason", "decision_changed")

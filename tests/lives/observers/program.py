@@ -60,7 +60,7 @@ class Program:
 
     def _correct(self, record: Signed) -> Outcome:
         fields = {record.result_field: record.next_result}
-        return allowed(self._workspace.correct(record.id, fields, reason="entered_in_error").records)
+        return allowed(self._workspace.correct(record.id, fields, reason="key_stolen").records)
 
     def _withdraw(self, record: Signed) -> Outcome:
         return allowed(self._workspace.withdraw(record.id, reason="decision_changed").records)

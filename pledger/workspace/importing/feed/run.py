@@ -35,6 +35,7 @@ from pledger.workspace.store.local.feed_cases import (
     LAST_ROWS,
     OWN_LISTS,
     CaseReason,
+    Decision,
     FeedCase,
     FeedList,
     note_approval,
@@ -126,8 +127,8 @@ def problems_by_row(plan: ListPlan) -> dict[tuple[str, str], list[CellProblem]]:
     return by_row
 
 
-def _undecided(cases: Iterable[FeedCase]) -> Iterator[FeedCase]:
-    return (case for case in cases if case.decision == "open")
+def _decided_as(decision: Decision, cases: Iterable[FeedCase]) -> Iterator[FeedCase]:
+    return (case for case in cases if case.decision == decision)
 
 
 class _Comparison:
@@ -159,14 +160,16 @@ class _Comparison:
         self._doubt = period_doubt(session, export, rows.drafts, self._new_or_differing(asked), live)
 
         self._found = self._cases_with_problems(asked)
-        self._changed = sum(case.reason == "conflict" for case in _undecided([*self._lasting, *self._found]))
+        self._changed = sum(
+            case.reason == "conflict" for case in _decided_as("open", [*self._lasting, *self._found])
+        )
         if not self._doubt and self.plan.drafts and self._changed * DIFFERING_ONE_IN > len(drafts):
             self._doubt = MANY_DIFFER
         held = list(self._held_rows())
-        self.approved = [case for case in held if case.decision == "follow"]
+        self.approved = list(_decided_as("follow", held))
         self._is_approved = self._doubt == NEW_PERIOD and bool(self.approved)
         self._waiting = [
-            case for case in _undecided(held) if not self._is_approved or case.key in self._before
+            case for case in _decided_as("open", held) if not self._is_approved or case.key in self._before
         ]
 
     def _rows_to_ask_about(self, drafts: Mapping[bytes, Draft], last: Mapping[bytes, bool]) -> list[Draft]:

@@ -121,9 +121,14 @@ def received_lists(store: SealedStore) -> dict[bytes, FeedLists]:
 
 
 def decisions_for(store: SealedStore, feed: bytes) -> CaseDecisions:
-    """Return the staff's decisions about the doubtful rows of the automatic import with the key ``feed``."""
+    """Return the staff's decisions about the rows of the feed with this key, also those that were undone."""
+    edited = EDITS["feed_row"].read(store)
     cases = cases_in(received_lists(store).get(feed, {}))
-    return {case.name: case.decision for case in cases if case.decision != "open"}
+    return {
+        case.name: case.decision
+        for case in cases
+        if case.decision != "open" or bytes.fromhex(case.name) in edited
+    }
 
 
 def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists, now_ms: int) -> None:
@@ -169,10 +174,15 @@ def decide_rows(store: SealedStore, names: Iterable[str], decision: Decision, by
 
 
 def note_case_decisions(store: SealedStore, decisions: CaseDecisions) -> None:
-    """Store colleagues' decisions about a feed's rows. Skip the rows that are unknown or decided."""
-    if decisions:
-        cases = (case for case in all_cases(store) if case.decision == "open" and case.name in decisions)
-        set_decision_texts(store, {bytes.fromhex(case.name): decisions[case.name] for case in cases})
+    """Store a colleague's decisions about a feed's rows. An earlier decision stays, unless she reopens it."""
+    cases = (case for case in all_cases(store) if case.name in decisions) if decisions else ()
+    changed = [
+        replace(case, decision=decisions[case.name])
+        for case in cases
+        if "open" in (case.decision, decisions[case.name])
+    ]
+    if changed:
+        set_decision_texts(store, decision_texts(changed))
 
 
 def decision_texts(cases: Iterable[FeedCase]) -> Texts:

@@ -11,9 +11,9 @@ from ledger.errors import VerificationError
 from pledger.errors import Usage
 from pledger.protocol.check_code import format_code
 from pledger.protocol.join_request import NewStaff, fetch_join_request
-from pledger.workspace.sync.catch_up import fetch_news
 from pledger.workspace.sync.colleagues.file import writer_of
 from pledger.workspace.sync.colleagues.merge import ColleagueFileSummary, add_file
+from pledger.workspace.sync.family_news import fetch_family_news
 from pledger.workspace.sync.session import Session
 
 _DOMAIN = b"pledger/sender-code/v1\x00"
@@ -50,5 +50,5 @@ def add_school_file(session: Session, data: bytes, code: str) -> ColleagueFileSu
             code,
         )
     taken = add_file(session, data, writer)
-    fetch_news(session)  # the families of the new pupils may decline some records
+    fetch_family_news(session)  # the families of the new pupils may decline some records
     return taken

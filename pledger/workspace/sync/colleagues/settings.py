@@ -53,14 +53,13 @@ def _of_detail(detail: Detail) -> SettingAccess:
 
 
 def _offered_decisions(file: ColleagueFile) -> Texts:
-    """Return the decisions in a feed's lists, or for a feed. A row that is open again has only its edit."""
-    reopened = dict.fromkeys(file.edits.get("feed_row", ()), "")
+    """Return the decisions in a feed's lists, or those for a feed."""
     for_feed = {
-        bytes.fromhex(name): decision
+        bytes.fromhex(name): "" if decision == "open" else decision
         for name, decision in file.decided.items()
-        if re.fullmatch("([0-9a-f]{2})+", name) and decision != "open"
+        if re.fullmatch("([0-9a-f]{2})+", name)
     }
-    return {**reopened, **for_feed, **decision_texts(cases_in(file.feed_lists))}
+    return {**for_feed, **decision_texts(cases_in(file.feed_lists))}
 
 
 SETTINGS: Mapping[Setting, SettingAccess] = {

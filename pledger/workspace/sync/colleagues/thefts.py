@@ -4,7 +4,7 @@ The node's word is taken, because it is the node that withholds suspect records 
 costs a clerk's check. Reading the revocations in the log instead would make every office check the whole log.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from functools import partial
 
@@ -16,8 +16,11 @@ from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.refetch import MEANWHILE, SUSPECT_ACTS, AboutPupil, Suspects, ask_suspects
 from pledger.workspace.store.from_node.thefts import ANNOUNCED, THEFTS, Thefts, checked_ids
+from pledger.workspace.store.local.edits import suspect_edits
+from pledger.workspace.store.local.subjects import subject_entry
+from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.colleagues.completeness import queue_pupils
-from pledger.workspace.sync.colleagues.edits import set_back
+from pledger.workspace.sync.colleagues.edits import decide_edit, set_back
 from pledger.workspace.sync.session import Session
 
 
@@ -97,12 +100,22 @@ def _with_new_entries(session: Session, thefts: Thefts) -> Thefts:
     history = session.history()
     samples = dict[bytes, bytes]()
     new = {entry.entry_id for entry in thefts.unasked(session.outbox.index)}
-    for stored in (*session.outbox.among(new), *session.shared.among(new)):
+    entries = (*session.outbox.among(new), *session.shared.among(new))
+    for stored in entries:
         if shown := history.without_hidden(stored).records:
             samples[shown[0].hash] = stored.entry_id
     suspect = {samples[name] for name in fetch_suspect(session, samples) & samples.keys()}
     trusted = set(samples.values()) - suspect
+    _keep_subjects(session, [stored for stored in entries if stored.entry_id in trusted])
     return replace(thefts, suspect=thefts.suspect | suspect, trusted=thefts.trusted | trusted)
+
+
+def _keep_subjects(session: Session, sound: Iterable[OutboxEntry]) -> None:
+    """Keep the school subjects that a stolen key has listed with its sound marks, just before the theft."""
+    titles = {str(record.fields.get("subject_title", "")) for stored in sound for record in stored.records}
+    added = {name for name, edit in suspect_edits(session.store, "listed").items() if not edit.before}
+    for name in added.intersection(map(subject_entry, titles)):
+        decide_edit(session, "listed", name, is_kept=True)
 
 
 def _with_acts(session: Session, thefts: Thefts) -> Thefts:

@@ -25,6 +25,7 @@ from pledger.protocol.for_families import (
 from pledger.protocol.refetch import MEANWHILE, SuspectAct
 from pledger.workspace.model.pupil import NUMBER_TAKEN, Pupil
 from pledger.workspace.store.from_node.thefts import note_checked
+from pledger.workspace.store.local.edits import suspect_edits
 from pledger.workspace.sync.catch_up import catch_up_or_raise
 from pledger.workspace.sync.colleagues.edits import decide_edit
 from pledger.workspace.sync.colleagues.refetch import recover_records
@@ -37,6 +38,7 @@ from pledger.workspace.tasks.after_theft.findings import (
     SuspectEdit,
     SuspectEmblem,
     SuspectRecord,
+    school_subject_of,
 )
 from pledger.workspace.tasks.families.forms import EnteredRequest, disown, enter
 from pledger.workspace.tasks.recording.checks import DOUBTS
@@ -164,6 +166,10 @@ def settle(session: Session, finding: Finding, choice: Choice) -> EnteredRequest
             return entered
         case SuspectRecord(record=record) if is_withdrawal(record.fields):
             note_checked(session.store, [finding.id], session.signer.public_key)
+        case SuspectRecord():
+            edit = suspect_edits(session.store, "listed").get(school_subject_of(finding))
+            if edit and not edit.before:  # the signature of a kept mark would have listed its subject again
+                decide_edit(session, "listed", school_subject_of(finding), is_kept=False)
     return None
 
 

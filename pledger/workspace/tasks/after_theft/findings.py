@@ -17,6 +17,7 @@ from pledger.workspace.store.from_node.thefts import THEFTS, checked_ids
 from pledger.workspace.store.local.edits import Edit, Setting, suspect_edits, suspect_values
 from pledger.workspace.store.local.excused_marks import no_mark_in
 from pledger.workspace.store.local.feed_cases import all_cases
+from pledger.workspace.store.local.subjects import subject_entry
 from pledger.workspace.sync.colleagues.settings import SETTINGS
 from pledger.workspace.view.workspace_view import WorkspaceView
 
@@ -99,7 +100,10 @@ def choices_for(finding: Finding) -> tuple[Choice, ...]:
 
 
 def find_suspect(view: WorkspaceView) -> list[Finding]:
-    """Return the open findings: settings, then what was done for families, then records."""
+    """Return the open findings: settings, then what was done for families, then records.
+
+    A school subject that has come with suspect marks is not listed, because it follows those marks.
+    """
     thefts = THEFTS.read(view.store)
     if not thefts.keys:
         return []
@@ -110,16 +114,23 @@ def find_suspect(view: WorkspaceView) -> list[Finding]:
         for pupil in view.register.pupils.values()
         if names.get(pupil.pseudonym, set()) - {pupil.name}
     }
+    records = list(_records(view, view.history.suspect_entries, checked))
+    with_records = {school_subject_of(found) for found in records}
     return [
-        *_edits(view),
+        *(found for found in _edits(view) if found.edit.before or found.subject not in with_records),
         *map(SuspectEmblem, {thefts.emblem} - {b"", *checked}),
         *(
             act
             for act in thefts.acts
             if act.id not in checked and (act.sort not in MEANWHILE or act.pseudonym in misnamed)
         ),
-        *_records(view, view.history.suspect_entries, checked),
+        *records,
     ]
+
+
+def school_subject_of(found: SuspectRecord) -> bytes:
+    """Return the subject of the setting "listed" for a suspect mark's school subject."""
+    return subject_entry(str(found.record.fields.get("subject_title", "")))
 
 
 def _edits(view: WorkspaceView) -> Iterator[SuspectEdit]:

@@ -269,10 +269,8 @@ class Corrector:
         return frozenset([record.hash] if self.is_suspect(record) else [])
 
     def sign_again(self, old: Record, reason: str, label: str) -> Correction:
-        """Build a record with the same fields. For a suspect record the reason must be `KEY_STOLEN`."""
-        if reason == KEY_STOLEN and self.is_suspect(old):
-            return self.vouch(old, old, label)
-        return self.renew(old, reason, label)
+        """Build a record with the same fields: `vouch` for a suspect record, and `renew` any other."""
+        return self.vouch(old, old, label) if self.is_suspect(old) else self.renew(old, reason, label)
 
     def renew(self, old: Record, reason: str, label: str) -> Correction:
         """Build the successor of a sound lasting record, which has the same fields and a new link."""
@@ -546,14 +544,8 @@ def record_corrections(
     signs nothing, if a correction repeats any other record that is suspect by now. A renewal shows the user
     no value, so it needs the node. ``beside`` are new records with their labels, for the same entry.
     """
-    to_sign = [correction for correction in corrections if correction.new]
-    renewed = {one.old.hash: one.label for one in to_sign if one.is_renewal}
-    check_vouched(session, renewed, vouched, needs_node=True)
     groups = _stays_apart(session, corrections) or [[]]
-    # `sign_entries` judges each entry, but cannot know the sources, nor hold back an earlier entry.
-    judged = {one.source: one.label for one in to_sign if one.source}
-    judged |= {name: one.label for one in to_sign if len(groups) > 1 and (name := carried_by(one.new[0]))}
-    check_vouched(session, judged, vouched)
+    _check_before_signing(session, [one for one in corrections if one.new], vouched, is_split=len(groups) > 1)
     results = [
         _record_together(session, group, vouched, beside if group is groups[-1] else ()) for group in groups
     ]
@@ -564,6 +556,17 @@ def record_corrections(
         stopped=next((result.stopped for result in results if result.stopped), None),
         not_signed=sum(result.not_signed for result in results),
     )
+
+
+def _check_before_signing(
+    session: Session, corrections: Sequence[Correction], vouched: Set[bytes], *, is_split: bool
+) -> None:
+    """Judge what `sign_entries` cannot: renewals, copied values, and the later entries of a split list."""
+    renewed = {one.old.hash: one.label for one in corrections if one.is_renewal}
+    check_vouched(session, renewed, vouched, needs_node=True)
+    others = {one.source: one.label for one in corrections if one.source}
+    others |= {name: one.label for one in corrections if is_split and (name := carried_by(one.new[0]))}
+    check_vouched(session, others, vouched)
 
 
 def _stays_apart(session: Session, corrections: Sequence[Correction]) -> list[list[Correction]]:

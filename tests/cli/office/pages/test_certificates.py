@@ -147,7 +147,7 @@ def test_a_new_name_says_what_becomes_of_the_diploma(user: NewUser, office: Offi
     open_pupil(office, ANA)
     office.follow("Change name or number")
     said = office.press("Change", name="Ana Nueva")
-    assert f"keep the name that was signed: “{TITLE}”" in said and AGAIN in said
+    assert f"still have the old name: “{TITLE}”" in said and AGAIN in said
     press_record(office, TITLE)
     office.press(AGAIN)
     office.press("Sign")

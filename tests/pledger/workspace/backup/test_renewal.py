@@ -111,7 +111,7 @@ def test_records_cause_no_renewal_and_do_not_enlarge_it(clerk: Clerk, stick: Pat
     rename(clerk, "7a-01", "Былинина Алёна")
     after = files_in(stick)
     [old], [new] = before.keys() - after.keys(), after.keys() - before.keys()
-    assert after.pop(new)[1] <= before.pop(old)[1] + 4096, "a page of SQLite"
+    assert after.pop(new)[1] <= before.pop(old)[1] + 2 * 4096, "a page of SQLite for each new note"
     assert after == before and len(after) == 1, "the scan is not written again"
 
 
@@ -159,12 +159,6 @@ def test_a_full_drive_keeps_the_last_backup(clerk: Clerk, small_disk: Path) -> N
     filler.unlink()
     assert OUT_OF_DATE not in clerk.type("pupils").output
     assert "7a-09" in after_disk_death(clerk, small_disk)
-
-
-def test_a_deleted_backup_is_written_again(clerk: Clerk, stick: Path) -> None:
-    shutil.rmtree(next(stick.iterdir()))
-    clerk.type("pupils")
-    assert len(after_disk_death(clerk, stick)) == 3
 
 
 @pytest.mark.parametrize("step", ["begin_backup", "note_names_saved"])

@@ -13,12 +13,12 @@ from cli.terminal import prompts
 from ledger.errors import StoreError
 from ledger.records.erasure import DAYS_HIDDEN, ErasureProof
 from ledger.records.family import DAYS_TO_ERASE
-from ledger.records.requests import PAPER
 from ledger.records.slip import family_key, slip_key
 from node.records.actions import DIGEST_OF
 from node.records.erasure.erasure_proofs import ErasureProofs
 from node.records.store.bodies import BodyStore
 from node.records.sync.staff_questions import StaffQuestions
+from pledger.protocol.for_families import ENTER_FORM, PaperForm
 from pledger.workspace.store.from_node.bookmark import Bookmark, write_bookmark
 from pledger.workspace.store.from_node.hidden import PROOFS
 from pledger.workspace.store.outbox import refused
@@ -168,7 +168,11 @@ def test_a_confirmed_form_is_a_proof(clerk: Clerk, deputy: Clerk, clock: MovedCl
     erased = mark_of(clerk, "5")
     with at_work(clerk) as session:
         form = {"scan": os.urandom(32), "signed_on": prompts.now().date().isoformat(), "slip": ""}
-        entered = enter(session, session.known_pupil("7a-01"), PAPER, action="erase", arguments=MARKS, **form)
+        entered = enter(
+            session,
+            ENTER_FORM,
+            PaperForm(session.known_pupil("7a-01").pseudonym, action="erase", arguments=MARKS, **form),
+        )
     confirm(deputy, entered.number)
     for days in (DAYS_TO_ERASE, DAYS_HIDDEN):
         clock.later(days)

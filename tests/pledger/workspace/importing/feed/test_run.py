@@ -53,7 +53,10 @@ from tests.support.moved_clock import MovedClock
 from tests.support.office_client import unlocked_office
 from tests.support.postgres_server import PostgresServer
 from tests.support.pupil_changes import at_work, leave, rename
+from tests.support.school_staff import introduce, meet
 from tests.support.school_ways import enrol
+from tests.support.stolen_laptop import NOTHING_LEFT, decide
+from tests.support.stolen_laptop import School as StolenSchool
 
 pytestmark = pytest.mark.slow
 
@@ -483,6 +486,35 @@ def test_new_rows_wait_while_many_others_differ(school: School) -> None:
     assert outcome(school.lines(rows(4, 4), code=4)) == (1, 0, {"held": 1})
     school.decide("held", "follow")
     assert outcome(school.lines(rows(4, 4))) == (1, 0, {})
+
+
+@pytest.mark.parametrize("button", ["Undo", "Keep"])
+def test_the_rows_on_which_a_stolen_key_has_decided_are_in_the_review(school: School, button: str) -> None:
+    def rows(changed: int, added: int) -> list[object]:
+        algebra = [mark(pupil, "5" if number < changed else "4") for number, pupil in enumerate(PUPILS[:8])]
+        return [*algebra, *(mark(pupil, subject="Физика") for pupil in PUPILS[:added])]
+
+    school.lines(rows(0, 0))
+    laptop = colleague_of(school.clerk, "laptop")
+    introduce(laptop, school.feed, read_colleagues(school.feed.store).folder)
+    of_thief = School(laptop, school.feed)
+    theft = StolenSchool(school.clerk, laptop)
+    meet(laptop, school.feed)
+    theft.steal()
+    assert outcome(of_thief.lines(rows(1, 1), code=4)) == (0, 0, {"conflict": 1, "held": 1})
+    of_thief.decide("held", "follow")
+    of_thief.decide("conflict", "leave")
+    assert outcome(school.lines(rows(1, 1))) == (1, 0, {})
+    theft.report()
+    with unlocked_office(school.clerk.home) as office:
+        assert "left unchanged" in office.get("suspect") and len(open_cases(school.clerk.store)) == 1
+        decide(office, button, "left unchanged")
+        decide(office, button, "Физика")
+        office.press("Sign")
+        assert NOTHING_LEFT in office.get("suspect")
+    assert school.value("M-001", "Физика") == ("4" if button == "Keep" else "")
+    cases = school.lines(rows(1, 0), code=0 if button == "Keep" else 3)["cases"]
+    assert cases.get("conflict", 0) == (button == "Undo")
 
 
 def test_a_feed_that_demands_to_replace_the_class_register_changes_no_name(school: School) -> None:

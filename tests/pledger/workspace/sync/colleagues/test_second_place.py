@@ -10,6 +10,7 @@ import pytest
 from pledger import Fact, Malformed, Newcomer, NoBackupFolder, Notice, Workspace
 from pledger.base.system import BACKUP_VARIABLE
 from pledger.news import News
+from pledger.workspace.store.folder import WorkspaceFolder
 from pledger.workspace.store.local.backup_folder import RENEWAL, RenewalState, backup_folder
 from pledger.workspace.store.outbox import Outbox
 from tests.support.agencies import PASSPHRASE as NODE_PASSPHRASE
@@ -139,6 +140,18 @@ def test_a_link_into_the_workspace_is_no_second_place(
     assert "inside the workspace" in beginner.ask(*ENROL, code=2)["text"]
     assert BACKUP_VARIABLE in beginner.ask("workspace", "backup-folder", stick, code=2)["text"]
     assert beginner.entries() == []
+
+
+def test_only_a_trial_may_keep_its_only_backup_on_its_own_disk(
+    beginner: Clerk, stick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(WorkspaceFolder, "is_trial", lambda _: False)
+    assert "same disk" in beginner.ask(*ENROL, "--backup-folder", stick, code=2)["text"]
+    assert "From now on" not in beginner.type("workspace", "backup", stick).output
+    monkeypatch.setenv(BACKUP_VARIABLE, str(stick))
+    assert "same disk" in beginner.ask(*ENROL, code=2)["text"] and beginner.entries() == []
+    monkeypatch.setattr("pledger.base.system.is_on_one_disk", lambda *_: False)
+    assert beginner.type(*ENROL).stderr == ""
 
 
 def test_a_program_chooses_the_folder_and_hears_of_a_failure(beginner: Clerk, stick: Path) -> None:
