@@ -130,7 +130,7 @@ run_single_agency() {
     local image=(--hostname agency --volume "$name:/var/lib/pledger" "$PLEDGER_IMAGE")
     local node=(docker run --detach --name "$name" --health-interval 1s --publish "127.0.0.1:$DISTRICT_PORT:8700" "${image[@]}")
     local clerk=(docker run --rm --network host --env "PLEDGER_PASSPHRASE=the clerk of the smoke test" "${image[@]}")
-    id=$("${clerk[@]}" --json init --agency single --school school-1 --school-title "School 1" \
+    id=$("${clerk[@]}" --json init --ledger-name trial --agency single --school school-1 --school-title "School 1" \
         --url "$(url district)" --listen 0.0.0.0:8700 | field ledger_id)
     "${node[@]}" >/dev/null
     until_true 60 "the single node is not healthy" is_healthy $name
