@@ -7,7 +7,7 @@ import pytest
 
 from pledger import Certificate, Fact, Newcomer, Rejected
 from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.clerks import Clerk, clerk_of, grant, stopped_node
 from tests.support.diplomas import ANA, BRUNO, institute_schema
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.operator_commands import accept, founded, say
@@ -116,6 +116,18 @@ def test_a_theft_that_is_reported_after_the_preview_stops_the_signature(
     assert problems(school, changed_list)["ana"] == "suspect"
 
 
+def test_a_list_is_not_signed_again_while_the_node_cannot_tell_of_a_theft(
+    school: School, changed_list: str, office: OfficeClient, nodes: Nodes
+) -> None:
+    open_list(office)
+    office.press(AGAIN)
+    revoke(school)
+    before = school.clerk.states()
+    with stopped_node(school.clerk.agency, nodes):
+        office.press("Sign")
+    assert school.clerk.states() == before
+
+
 def test_a_program_signs_a_suspect_record_again_only_if_it_vouches(school: School, changed_list: str) -> None:
     hers = rows(school.clerk, changed_list)["ana"].record_id
     revoke(school)
@@ -158,7 +170,7 @@ def test_a_thiefs_name_is_not_certified_and_leaves_the_diplomas_that_got_it(
     assert ANA in verdict(school, rows(school.clerk, unaware)["ana"], 0)
 
 
-def test_a_forged_diplomas_link_warns_and_then_says_withdrawn(school: School, office: OfficeClient) -> None:
+def test_a_forged_diplomas_link_warns_even_after_its_withdrawal(school: School, office: OfficeClient) -> None:
     honest = award(school.clerk, "First aid", "bruno")
     meet(school.clerk, school.laptop)
     school.steal()
@@ -170,7 +182,7 @@ def test_a_forged_diplomas_link_warns_and_then_says_withdrawn(school: School, of
 
     decide(office, "Undo", "Surgery")
     office.press("Sign")
-    assert "WITHDRAWN" in verdict(school, forged, 8)
+    assert "DISPUTED" in verdict(school, forged, 8)
     school.clerk.type("outbox", "send")
     assert "Surgery" not in office.get("suspect")
     assert NOTHING_LEFT in decide(office, "Done", BRUNO, "First aid")
