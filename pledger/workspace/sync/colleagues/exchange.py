@@ -15,9 +15,12 @@ requests gets names, to see whom a request is about, and changes none either.
 """
 
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from ledger.errors import LedgerError, StoreError
+from pledger.base.drives import on_drive
+from pledger.base.files import disk_errors, is_folder
 from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.workspace.store.local.colleagues import Colleague, read_colleagues, write_colleagues
@@ -43,12 +46,14 @@ from pledger.workspace.sync.session import Session
 def exchange(session: Session) -> int:
     """Exchange entries and names with colleagues through the shared folder; return how many entries came.
 
-    Raises `StoreError` if the folder cannot be read or written.
+    Raises `StoreError` if the folder cannot be read or written, or does not answer.
     """
     colleagues = read_colleagues(session.store)
     if not colleagues.folder:
         return 0
     folder = Path(colleagues.folder)
+    with disk_errors(folder):  # a network drive that hangs must not stop the work
+        on_drive(folder, partial(is_folder, folder))
     own_key = session.signer.public_key
     keys = fetch_rights(session)
     rights = keys_of_school(session, keys)

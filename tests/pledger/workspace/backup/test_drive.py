@@ -26,6 +26,7 @@ from pledger.workspace.tasks.families.slips import cancel_slip, without_slip
 from tests.support.clerks import Clerk, colleague_of, exchange
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, rename
+from tests.support.school_staff import joined, meet
 
 pytestmark = pytest.mark.slow
 
@@ -192,6 +193,14 @@ def test_a_drive_that_hangs_holds_up_no_command(
     assert OUT_OF_DATE not in said(clerk, "pupils")
     lose_computer(clerk, stick)
     assert "7a-09" in names_at(clerk)
+
+
+def test_a_shared_folder_that_hangs_holds_up_no_command(clerk: Clerk) -> None:
+    colleague = joined(clerk, "clerk", "head")
+    with frozen(clerk.folder / "shared"):
+        assert "has not answered" in said(clerk, "enrol", "7a-09", "Новикова Ия", *NEWCOMER)
+    meet(clerk, colleague)
+    assert "7a-09" in names_at(colleague)
 
 
 def test_a_school_that_backs_up_to_its_own_disk_goes_on_and_is_told(
