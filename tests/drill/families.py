@@ -302,7 +302,7 @@ class Families:
     def _confirm_at_school(self, family: Family) -> None:
         with at_work(self.region.clerks[0]) as session:
             pupil = session.known_pupil(family.pupil)
-            paused = family_of(session, pupil).get("paused")
+            paused = family_of(session, pupil).paused
             if paused and paused["may_resume"]:
                 kinds = {item.kind for item in family.listed_in(paused)}
                 assert kinds <= {"certificate"}, "a clerk may confirm what the family has shared"

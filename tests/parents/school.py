@@ -58,7 +58,7 @@ class School:
     def cancel(self, slip: Slip) -> None:
         with at_work(self._clerk) as session:
             pupil = session.known_pupil(PUPIL)
-            [listed] = [one for one in family_of(session, pupil)["slips"] if one["number"] == slip.number]
+            [listed] = [one for one in family_of(session, pupil).slips if one["number"] == slip.number]
             cancel_slip(session, pupil, listed, "lost")
 
     def record(self, award: Award, day: datetime.date) -> bool:

@@ -338,7 +338,7 @@ def test_a_slip_that_was_ended_at_the_clone_stays_ended(story: Story) -> None:
     def end_slip() -> None:
         with at_work(district.clerk) as session:
             pupil = session.known_pupil("7a-01")
-            cancel_slip(session, pupil, family_of(session, pupil)["slips"][0], "court")
+            cancel_slip(session, pupil, family_of(session, pupil).slips[0], "court")
 
     story.copies.fork(end_slip)
     assert story.repair()["is_paused"] is False

@@ -225,7 +225,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk, monkeypatch: pytest.Mo
         )
         assert "Действует с" in office.press("Confirm", FORM)
     with at_work(clerk) as session:
-        acts = family_of(session, session.known_pupil("7a-01"))["acts"]
+        acts = family_of(session, session.known_pupil("7a-01")).acts
     assert sorted(act["kind"] for act in acts) == ["objection", "request", "restriction"]
 
 

@@ -160,13 +160,13 @@ def test_a_real_school_gets_no_link_that_works_only_on_its_computer(
 ) -> None:
     """The workspace is in no temporary folder. Then only the name of its ledger could make it a trial."""
     monkeypatch.setattr("tempfile.gettempdir", lambda: str(clerk.home.with_name("temporary")))
-    monkeypatch.setattr("pledger.workspace.tasks.families.slips._TEMPORARY_FOLDERS", ())
+    monkeypatch.setattr("pledger.workspace.store.folder._TEMPORARY_FOLDERS", ())
     signed = len(clerk.entries())
     with unlocked_office(clerk.home) as office:
         office.get("classes")
         assert "nothing was made" in office.press("7а: make and print slips (2)").lower()
         assert len(clerk.entries()) == signed
-        monkeypatch.setattr("pledger.workspace.tasks.families.slips._TRIAL_LEDGERS", ("test",))
+        monkeypatch.setattr("pledger.workspace.store.folder._TRIAL_LEDGERS", ("test",))
         office.get("classes")
         assert "Do not hand out" in office.press("7а: make and print slips (2)")
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from itertools import groupby
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -90,7 +91,7 @@ def test_news_wait_until_a_restored_node_has_everything_again(
     restored: Clerk, asked: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch, at_work(restored) as session:
-        patch.setattr(resend, "say_resent", failing(Unreachable("no answer from the node")))
+        patch.setattr(resend, "RESENT_ALL", SimpleNamespace(ask=failing(Unreachable("no answer"))))
         catch_up(session)
         assert not fetch_family_news(session), "a colleague's file or a backup asks for news too"
     assert "news" not in asked
