@@ -8,7 +8,7 @@ from tests.lives.table import FLAGS, ROWS
 
 DAYS_TO_ERASE = 7
 _DECIDING = {
-    "file": ("withdrawn", "corrected", "suspect", "expired", "erased"),
+    "file": ("suspect", "withdrawn", "corrected", "expired", "erased"),
     "link": ("erased", "withdrawn", "corrected", "suspect", "hidden", "objected", "restricted", "expired"),
 }
 """The first of these flags that holds decides a verdict."""
