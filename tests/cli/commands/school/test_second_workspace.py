@@ -62,11 +62,11 @@ def test_an_entry_signed_offline_in_a_copy_is_not_sent(clerk: Clerk, copy: Clerk
 
 def test_a_copy_signs_no_correction_that_was_checked_earlier(clerk: Clerk, copy: Clerk) -> None:
     """The office checks in one job and signs in another. The other computer may sign in between."""
-    clerk.enrol(roster=NEW)
     with at_work(copy) as session:
         withdrawal = Corrector(session).withdraw(copy.records()[0], "court", "by hand")
-        with pytest.raises(OtherWorkspace):
-            record_corrections(session, [withdrawal])
+    clerk.enrol(roster=NEW)
+    with at_work(copy) as session, pytest.raises(OtherWorkspace):
+        record_corrections(session, [withdrawal])
     assert copy.states() == ["accepted"]
 
 
