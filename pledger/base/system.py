@@ -93,10 +93,17 @@ _ERROR_NOT_READY = 21
 """The error of the Windows API for a drive with no disk in it."""
 _JOB_EXTENDED_LIMITS = 9
 """The class of information with the extended limits of a job, in the Windows API."""
+_JOB_LIMIT_PROCESS_TIME = 0x2
 _JOB_LIMIT_PROCESS_MEMORY = 0x100
 """The flag that limits the memory of each process in a job, in the Windows API."""
 _OWN_PROCESS = -1
 """The handle that means the calling process on Windows."""
+
+
+if sys.platform == "win32":
+    OUT_OF_TIME = (1816, 0xC0000044)  # ERROR_NOT_ENOUGH_QUOTA, and the kernel's status for it
+else:
+    OUT_OF_TIME = (-signal.SIGXCPU,)
 
 
 class _JobLimits(ctypes.Structure):
@@ -425,26 +432,32 @@ def return_free_memory() -> None:
             ctypes.CDLL(None).malloc_trim(0)
 
 
-def limit_own_memory(bytes_max: int) -> None:
-    """Limit this process's memory: a larger allocation raises `MemoryError`. Raises `OSError` if that fails.
+def limit_own_process(bytes_max: int, processor_s_max: int) -> None:
+    """Limit this process's memory and processor time. Raises `OSError` if that fails.
 
+    A larger allocation raises `MemoryError`. At the other limit the exit code is in `OUT_OF_TIME`.
     Linux limits the address space. On Windows the process enters a new job object, which limits the
-    committed memory. macOS has no such limit, and nothing changes there.
+    committed memory. macOS has no limit of memory.
     """
     if sys.platform == "win32":
         kernel = ctypes.windll.kernel32
         kernel.CreateJobObjectW.restype = ctypes.c_void_p
         job = ctypes.c_void_p(kernel.CreateJobObjectW(None, None))
-        limits = _JobLimits(flags=_JOB_LIMIT_PROCESS_MEMORY, process_bytes=bytes_max)
+        limits = _JobLimits(
+            times=(processor_s_max * 10**7, 0),  # in units of 100 ns
+            flags=_JOB_LIMIT_PROCESS_MEMORY | _JOB_LIMIT_PROCESS_TIME,
+            process_bytes=bytes_max,
+        )
         is_set = job and kernel.SetInformationJobObject(
             job, _JOB_EXTENDED_LIMITS, ctypes.byref(limits), ctypes.sizeof(limits)
         )
         if not (is_set and kernel.AssignProcessToJobObject(job, ctypes.c_void_p(_OWN_PROCESS))):
             raise ctypes.WinError()
-    elif sys.platform != "darwin":
-        _, hard = resource.getrlimit(resource.RLIMIT_AS)
-        allowed = bytes_max if hard == resource.RLIM_INFINITY else min(bytes_max, hard)
-        resource.setrlimit(resource.RLIMIT_AS, (allowed, allowed))
+    else:
+        memory = {} if sys.platform == "darwin" else {resource.RLIMIT_AS: bytes_max}
+        for name, wanted in {resource.RLIMIT_CPU: processor_s_max, **memory}.items():
+            _, hard = resource.getrlimit(name)
+            resource.setrlimit(name, (wanted if hard == resource.RLIM_INFINITY else min(wanted, hard), hard))
 
 
 def uptime_s() -> float:

@@ -15,11 +15,11 @@ import msgspec
 
 from ledger.errors import Malformed
 from ledger.sentence import Sentence, pack
-from pledger.base.system import forbid_core_dumps, limit_own_memory
+from pledger.base.system import forbid_core_dumps, limit_own_process
 from pledger.drafts.cells import clean
 from pledger.errors import ListMalformed, no_list
 from pledger.i18n import Language
-from pledger.sheets.csv_text import decode, read_csv
+from pledger.sheets.csv_text import LegacyText, decode, read_csv
 from pledger.sheets.limits import UNPACKED_BYTES_MAX, Tally
 from pledger.sheets.sheet import Sheet
 lazy from pledger.sheets.ods import read_ods
@@ -66,7 +66,7 @@ class ReadResult:
     """
 
     sheets: list[Sheet] = field(default_factory=list)
-    remark: str = ""
+    legacy: LegacyText | None = None
     problem: str = ""
     """Why the file cannot be read as a list; ``row`` and ``value`` say where."""
     row: int | None = None
@@ -74,21 +74,16 @@ class ReadResult:
     advice_code: str = ""
 
 
-def is_workbook(data: bytes) -> bool:
-    """Return whether a file has a binary format, and so no encoding that a person could choose."""
-    return data.startswith((_ARCHIVE, *_OLD_WORKBOOKS))
-
-
 def outcome_of(data: bytes, file: str, encoding: str, language: Language) -> bytes:
     """Return the `ReadResult` of reading a file, as JSON. ``file`` is its name in messages."""
     try:
-        sheets, remark = _read(data, file, encoding, language)
+        sheets, legacy = _read(data, file, encoding, language)
         sheets = [replace(sheet, name=clean(sheet.name)) for sheet in sheets]
         if any(map(_lacks_roles, sheets)):
             what = Sentence("a OneRoster list of users that does not tell pupils from parents and staff")
             raise _export_error(file, what)
         _check_size(sheets)
-        return msgspec.json.encode(ReadResult(sheets=sheets, remark=pack(remark)))
+        return msgspec.json.encode(ReadResult(sheets=sheets, legacy=legacy))
     except ListMalformed as error:
         [problem] = error.problems
         return msgspec.json.encode(
@@ -103,8 +98,8 @@ def outcome_of(data: bytes, file: str, encoding: str, language: Language) -> byt
         return msgspec.json.encode(ReadResult(problem=pack(str(error))))
     except MemoryError, SystemError:  # a library that gets no memory may raise either
         os._exit(1)  # without memory, Python can loop for ever while it passes an exception on
-    except Exception as error:  # noqa: BLE001 - on damaged input, libraries raise even AssertionError
-        text = Sentence("a damaged or protected file ({problem}): save it again as XLSX", repr(error)[:200])
+    except Exception:  # noqa: BLE001 - on damaged input, libraries raise even AssertionError
+        text = Sentence("the file is damaged, or protected by a password: save it again as XLSX")
         return msgspec.json.encode(ReadResult(problem=pack(text)))
 
 
@@ -115,29 +110,33 @@ def _check_size(sheets: list[Sheet]) -> None:
         tally.add(len(sheet.columns), len(sheet.rows))
 
 
-def _read(data: bytes, file: str, encoding: str, language: Language) -> tuple[list[Sheet], str]:
-    """Return the sheets of a file, and a remark about its encoding. Libraries are loaded when needed."""
+def _read(data: bytes, file: str, encoding: str, language: Language) -> tuple[list[Sheet], LegacyText | None]:
+    """Return the sheets of a file, and any encoding other than Unicode. Libraries are loaded when needed."""
     for magic, what in _FOREIGN:
         if data.startswith(magic):
             raise _foreign_error(file, what)
     if data.startswith(_ARCHIVE):
-        return _read_archive(zipfile.ZipFile(io.BytesIO(data)), file), ""
+        return _read_archive(zipfile.ZipFile(io.BytesIO(data)), file), None
     if data.startswith(_OLD_WORKBOOKS):
-        return list(read_xls(data, language)), ""
+        return read_xls(data, lambda texts: decode(texts, file, encoding, language))
     decoded = decode(data, file, encoding, language)
-    if _JSON.match(decoded.text):
+    return _read_text(decoded.text, file), decoded.legacy
+
+
+def _read_text(text: str, file: str) -> list[Sheet]:
+    if _JSON.match(text):
         raise no_list(file, Sentence("the file is JSON, not a table")).with_advice("list.json")
-    if not _PAGE.match(decoded.text):
-        return [read_csv(decoded.text)], decoded.remark
-    if _CTF.search(decoded.text):
+    if not _PAGE.match(text):
+        return [read_csv(text)]
+    if _CTF.search(text):
         raise _export_error(file, Sentence("a Common Transfer File (CTF)"))
-    if _XML_2003.match(decoded.text):
-        return list(read_xml_2003(decoded.text)), decoded.remark
-    if (sheet := read_page(decoded.text)) is None:
-        if not _HTML.search(decoded.text):
+    if _XML_2003.match(text):
+        return list(read_xml_2003(text))
+    if (sheet := read_page(text)) is None:
+        if not _HTML.search(text):
             raise _export_error(file, Sentence("XML data"))
         raise _foreign_error(file, Sentence("a web page without a table"))
-    return [sheet], decoded.remark
+    return [sheet]
 
 
 def _read_archive(archive: zipfile.ZipFile, file: str) -> list[Sheet]:
@@ -180,11 +179,12 @@ def _export_error(file: str, what: str) -> ListMalformed:
 def main() -> None:
     """Read a file from standard input, and write a `ReadResult`. Exit with an error if memory runs out.
 
-    The only argument is the limit of memory in bytes. The first line of the input is JSON with the file's
-    name, its encoding and the language: other users could read arguments, and the name may be a child's.
+    The arguments are the limits of memory in bytes, and of processor time in seconds. The first line of the
+    input is JSON with the file's name, its encoding and the language: other users could read arguments, and
+    the name may be a child's.
     """
     forbid_core_dumps()
-    limit_own_memory(int(sys.argv[1]))
+    limit_own_process(int(sys.argv[1]), int(sys.argv[2]))
     request = msgspec.json.decode(sys.stdin.buffer.readline(), type=tuple[str, str, Language])
     sys.stdout.buffer.write(outcome_of(sys.stdin.buffer.read(), *request))
 

@@ -103,7 +103,8 @@ class Sheet:
 @erasable_cache(maxsize=4096)  # thousands of cells repeat a few hundred texts
 def in_line(text: str) -> str:
     """Return a cell's text cleaned, on a single line, and truncated if it is too long for any field."""
-    return clean(" ".join(text.split())[: CELL_CHARS_MAX + 1])
+    cleaned = clean(" ".join(text.split())[: CELL_CHARS_MAX + 1])
+    return " ".join(cleaned.split())  # cleaning may have joined two spaces
 
 
 @cache

@@ -6,18 +6,18 @@ input: only the limits of the child process (`pledger.sheets.reader`) bound the 
 
 import io
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
 import xlrd
 
-from pledger.i18n import Language
-from pledger.sheets.csv_text import detect_encoding
+from pledger.sheets.csv_text import DecodedText, LegacyText
 from pledger.sheets.limits import Tally
 from pledger.sheets.number_formats import BUILT_IN_FORMATS, FIRST_DAYS, shown_number, shown_text
 from pledger.sheets.sheet import Area, Sheet, Shown, without_struck
 
+type Decode = Callable[[bytes], DecodedText]
 _EXCEL_97 = 80
 _BOF = 0x0809
 _EOF = 0x000A
@@ -30,7 +30,7 @@ _HAS_FONT = 1 << 26
 _STRUCK = 1 << 7
 
 
-def _open(data: bytes, language: Language) -> Any:
+def _open(data: bytes, decode: Decode) -> tuple[Any, LegacyText | None]:
     """Open a workbook. One from before Excel 97 may not name its encoding."""
     open_book = partial(
         xlrd.open_workbook,
@@ -45,13 +45,21 @@ def _open(data: bytes, language: Language) -> Any:
     if book.codepage is None and book.biff_version < _EXCEL_97:
         cells = (cell for source in book.sheets() for row in source.get_rows() for cell in row)
         texts = "\n".join(cell.value for cell in cells if cell.ctype == xlrd.XL_CELL_TEXT)
-        book = open_book(encoding_override=detect_encoding(texts.encode(book.encoding), language))
-    return book
+        legacy = decode(texts.encode(book.encoding)).legacy
+        return open_book(encoding_override=legacy.encoding if legacy else "utf-8"), legacy
+    return book, None
 
 
-def read_xls(data: bytes, language: Language) -> Iterator[Sheet]:
-    """Yield all sheets. Raises errors of any class if the workbook is damaged."""
-    book = _open(data, language)
+def read_xls(data: bytes, decode: Decode) -> tuple[list[Sheet], LegacyText | None]:
+    """Return all sheets, and how the texts were decoded if the workbook does not name its encoding.
+
+    Raises errors of any class if the workbook is damaged.
+    """
+    book, legacy = _open(data, decode)
+    return list(_sheets_of(book)), legacy
+
+
+def _sheets_of(book: Any) -> Iterator[Sheet]:
     tally = Tally()
     for source in book.sheets():
         tally.begin_sheet(source.name)

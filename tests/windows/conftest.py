@@ -41,7 +41,7 @@ def url(windows: Windows, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         rows = [f"p{number};{name};basic;7;new;2026-09-01;7а" for number, name in enumerate(CLASS)]
         text = "\r\n".join(["local_id;name;stage;class_level;entry_type;date;class", *rows])
         (windows.profile / "7а класс.csv").write_bytes(text.encode("cp1251"))
-        windows.ask("import", "7а класс.csv", *NOTICE, "--yes")
+        windows.ask("import", "7а класс.csv", *NOTICE, "--encoding", "windows-1251", "--yes")
         at_rest(nodes)
         yield registrar.url
 

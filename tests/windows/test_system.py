@@ -49,7 +49,7 @@ from pledger.errors import ListMalformed
 from pledger.sheets import reader
 
 reader.python_child = lambda *_: ([sys.executable, "-c", "import time; time.sleep(3600)"], None)
-reader.TIME_S_MAX = 5
+reader.TIME_S_MAX, reader._WAIT_FACTOR = 5, 1
 try:
     reader.read_sheets(b"name;value", "list.csv")
 except ListMalformed as error:

@@ -82,5 +82,5 @@ def test_on_windows_the_child_enters_a_job_with_the_limit(monkeypatch: pytest.Mo
         CreateJobObjectW=lambda *_: 7, SetInformationJobObject=set_limits, AssignProcessToJobObject=assign
     )
     monkeypatch.setattr(ctypes, "windll", SimpleNamespace(kernel32=kernel), raising=False)
-    system.limit_own_memory(MEBIBYTE)
-    assert calls == [(7, 9, 144, 0x100, MEBIBYTE), (7, -1)]
+    system.limit_own_process(MEBIBYTE, 60)
+    assert calls == [(7, 9, 144, 0x102, MEBIBYTE), (7, -1)]

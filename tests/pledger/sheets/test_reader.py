@@ -1,5 +1,6 @@
 """pledger.sheets.reader: the child process with its limits, and what a person sees in a workbook."""
 
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -56,8 +57,30 @@ def test_a_small_file_cannot_take_the_memory(
 @pytest.mark.usefixtures("child")
 def test_a_child_that_takes_too_long_is_ended(monkeypatch: pytest.MonkeyPatch) -> None:
     """No computer starts Python in a millisecond."""
-    monkeypatch.setattr(reader, "TIME_S_MAX", 0.001)
+    monkeypatch.setattr(reader, "_WAIT_FACTOR", 0.001 / reader.TIME_S_MAX)
     assert "seconds" in refusal(b"name;value\na;5\n")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("child")
+@pytest.mark.parametrize(("work", "is_read"), [("time.sleep(2.5)", True), ("while True: pass", False)])
+def test_the_limit_counts_processor_time_and_not_a_busy_computer_s_clock(
+    monkeypatch: pytest.MonkeyPatch, work: str, is_read: bool
+) -> None:
+    script = (
+        "import time\nfrom pledger.sheets import formats\nread = formats.outcome_of\n"
+        f"def slowly(*given):\n    {work}\n    return read(*given)\n"
+        "formats.outcome_of = slowly\nformats.main()"
+    )
+    monkeypatch.setattr(reader, "TIME_S_MAX", 2)
+    monkeypatch.setattr(reader, "_WAIT_FACTOR", 100)
+    monkeypatch.setattr(
+        reader, "python_child", lambda _, limits, __: ([sys.executable, "-c", script, *limits], None)
+    )
+    if is_read:
+        assert reader.read_sheets(b"name;value\n", "list").sheets[0].rows == {1: {1: "name", 2: "value"}}
+    else:
+        assert "within 2 seconds" in refusal(b"name;value\n")
 
 
 def test_a_far_cell_is_read_like_any_other() -> None:

@@ -1,14 +1,14 @@
-"""`pledger.sheets.csv_text` reads the encodings of the ledger's language, and refuses nonsense."""
+"""`pledger.sheets.csv_text` reads Unicode or exactly one other encoding, which no script may guess."""
 
 import random
 from collections.abc import Callable
-from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
 from cli.main import pledger
 from pledger.errors import ListMalformed
-from pledger.sheets.csv_text import ENCODINGS, decode
+from pledger.sheets.csv_text import ENCODINGS, LegacyText, decode
 from tests.support.clerks import NOTICE, ROSTER, Computer
 
 SURNAMES = "Иванов Кузнецов Смирнов Фёдоров Семёнов Яковлев Щербаков Юдин Эйхман Хасанов Жуков Уваров Рябов"
@@ -21,6 +21,7 @@ SUBJECTS = (
 STATUSES = "победитель призёр участник"
 UNICODE = ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be")
 CAPITALS = {letter: letter - 32 for letter in range(ord("а"), ord("я") + 1)}
+POLISH = "Name,Class\nKról Ida,7B\nMałgorzata Brindle,7B\n"
 ENGLISH = "Name,Class,Prize\nHélène Smith,7B,£50\n"
 
 
@@ -55,14 +56,14 @@ def written(kind: str, seed: int, rows: int) -> str:
     return "local_id;a;b;c\n" + "".join(f"7a-{row:02};{ROWS[kind](chance)}\n" for row in range(rows))
 
 
-@pytest.mark.parametrize("rows", [3, 25, 3000])
-@pytest.mark.parametrize("encoding", ["windows-1251", "cp866", "koi8-r", "mac-cyrillic", *UNICODE])
+@pytest.mark.parametrize("rows", [1, 3, 25, 3000])
+@pytest.mark.parametrize("encoding", ["windows-1251", *UNICODE])
 def test_a_russian_list_is_read(encoding: str, rows: int) -> None:
-    for kind in ("names", "patronymics", "subjects", "awards with a capital"):
+    for kind in ROWS:
         text = written(kind, rows, rows)
         found = decode(text.encode(encoding), "list.csv", "", "ru")
         assert found.text == text
-        assert (f"read as {encoding}; check row 2" in found.remark) == (encoding not in UNICODE)
+        assert (found.legacy and found.legacy.encoding) == (None if encoding in UNICODE else encoding)
 
 
 @pytest.mark.parametrize("rows", [0, 25, 20_000])
@@ -73,41 +74,53 @@ def test_an_english_list_is_read(encoding: str, rows: int) -> None:
     assert decode(text.encode(encoding), "list.csv", "", "en").text == text
 
 
-@pytest.mark.parametrize("kind", ROWS)
-def test_a_list_in_windows_1251_is_never_read_as_nonsense(kind: str) -> None:
-    """chardet takes capitals for the small letters of koi8-r."""
-    for seed in range(10):
-        text = written(kind, seed, 3 + seed)
-        with suppress(*[ListMalformed] * ("capitals" in kind)):
-            assert decode(text.encode("windows-1251"), "list.csv", "", "ru").text == text
+@pytest.mark.parametrize("named", ENCODINGS)
+def test_a_named_encoding_is_used_unless_the_file_is_unicode(named: str) -> None:
+    text = {"windows-1250": POLISH, "windows-1252": ENGLISH, "mac-roman": ENGLISH}.get(
+        named, written("names", 1, 3)
+    )
+    for encoding in (named, *UNICODE):
+        assert decode(text.encode(encoding), "list.csv", named, "en").text == text
 
 
-@pytest.mark.parametrize(
-    "data",
-    [
-        "Личный номер;Оценка".encode()[:-1],
-        "Сказкина;5\n".encode() + "Небывалов;4\n".encode("cp1251"),
-        ENGLISH.encode() + ENGLISH.encode("cp1252"),
-        b"\xef\xbb\xbfname\xff",
-        bytes(range(256)),
-    ],
-    ids=["UTF-8 cut off", "two Russian files in one", "two English files in one", "a false mark", "no text"],
-)
-def test_bytes_that_are_no_text_are_refused(data: bytes) -> None:
+def test_the_words_of_a_guess_are_listed_once_each() -> None:
+    legacy = decode((POLISH * 2).encode("windows-1250"), "list.csv", "", "en").legacy
+    assert legacy == LegacyText("windows-1252", ("Król", "Ma³gorzata"))
+
+
+def test_bytes_that_are_no_text_are_refused() -> None:
     with pytest.raises(ListMalformed):
-        decode(data, "list.csv", "", "ru")
+        decode(bytes(range(256)), "list.csv", "", "ru")
 
 
-def test_a_list_is_read_in_the_encoding_that_the_message_advises(new_computer: Computer) -> None:
+def roster(computer: Computer, encoding: str, number: str = "7a") -> Path:
+    path = computer.folder / "roster.csv"
+    path.write_bytes(ROSTER.translate(CAPITALS).replace("7a-", f"{number}-").encode(encoding))
+    return path
+
+
+def test_a_script_names_the_encoding_as_the_message_advises(new_computer: Computer) -> None:
     [option] = [param for param in pledger.commands["import"].params if param.name == "encoding"]
     assert option.type.choices == ENCODINGS
-    path = new_computer.folder / "roster.csv"
-    path.write_bytes(ROSTER.translate(CAPITALS).encode("windows-1251"))
-    words = ("import", "--yes", path, *NOTICE, "--offline")
-    assert "--encoding windows-1251" in new_computer.type(*words, code=2).stderr
+    words = ("import", "--yes", roster(new_computer, "windows-1251"), *NOTICE, "--offline")
+    assert "--encoding windows-1251" in " ".join(new_computer.type(*words, code=2).stderr.split())
+    assert not new_computer.entries()
     assert new_computer.ask(*words, "--encoding", "windows-1251")["enrolled"] == 3
+    assert new_computer.register().pupils["7a-02"].name == "НЕБЫВАЛОВ ТИХОН"
 
 
-def test_mac_roman_is_read_in_an_english_ledger() -> None:
-    text = "Name,Class\rNiccolò Favola,7B\rZoé Conte,7B\rTim Everly,7B\r"
-    assert decode(text.encode("mac-roman"), "list.csv", "", "en").text == text
+def test_a_person_sees_the_words_just_before_she_signs(new_computer: Computer) -> None:
+    words = ("import", roster(new_computer, "windows-1251"), *NOTICE, "--offline")
+    *_, shown, _, question = (
+        new_computer.type(*words, answer="n\n", code=None).output.split("Sign 6")[0].split("\n")
+    )
+    assert "read as windows-1251. Check these words: СКАЗКИНА, АЛёНА" in shown and not question
+
+
+def test_saved_and_remembered_mappings_keep_the_encoding(new_computer: Computer) -> None:
+    saved = new_computer.folder / "reading.json"
+    words = ("import", "--yes", roster(new_computer, "cp866"), *NOTICE, "--offline")
+    new_computer.type(*words, "--encoding", "cp866", "--dry-run", "--save-reading", saved)
+    assert new_computer.ask(*words, "--reading", saved)["enrolled"] == 3
+    assert new_computer.ask(*words)["left_alone"] == 3
+    assert new_computer.register().pupils["7a-02"].name == "НЕБЫВАЛОВ ТИХОН"
