@@ -4,6 +4,7 @@ A kind is *narrow* under an earlier format. Its records keep the verdicts of the
 """
 
 import copy
+from collections.abc import Container
 
 from ledger.json_reader import Json, shown
 from ledger.schema.fields import Fields, Problem
@@ -14,7 +15,7 @@ NARROW_FIRST_YEAR = 2000
 WIDE_FIRST_YEAR = 1900
 NARROW_DAYS = "^20[0-9]{2}-[0-9]{2}-[0-9]{2}$"
 WIDE_DAYS = "^(?:19|20)[0-9]{2}-[0-9]{2}-[0-9]{2}$"
-"""The pattern of an achievement's dates from format 4 on. The kind's retention sets the real limit."""
+"""The pattern of the dates that can be old, from format 4 on. An achievement's retention limits them."""
 
 _AFTER_A_VOTE = Sentence("{reason}, which this ledger accepts only after a vote of its agencies")
 
@@ -45,17 +46,25 @@ def _text_in(value: Json) -> str:
     return value if isinstance(value, str) else ""
 
 
+def is_admission(kind: str, fields: Container[str]) -> bool:
+    """Return whether a kind is an enrolment that states no class, but only the day on which a person came."""
+    return kind == "enrolment" and "class_level" not in fields
+
+
 def with_days(record_schema: dict[str, Json], pattern: str) -> dict[str, Json]:
-    """Return a copy of a record schema in which the usual dates of all achievements have this pattern."""
+    """Return a copy of a record schema in which the usual dates have this pattern, where they can be old.
+
+    Those are the dates of all achievements, and of an enrolment that `is_admission`.
+    """
     changed = copy.deepcopy(record_schema)
-    for kind in changed["kinds"].values():
+    for name, kind in changed["kinds"].items():
         parts = kind["schema"]["properties"]
-        for part in parts.values() if {"title", "date"} <= parts.keys() else ():
+        for part in parts.values() if {"title", "date"} <= parts.keys() or is_admission(name, parts) else ():
             if part.get("pattern") in (NARROW_DAYS, WIDE_DAYS):
                 part["pattern"] = pattern
     return changed
 
 
 def has_wide_days(record_schema: dict[str, Json]) -> bool:
-    """Return whether an achievement of a record schema has a date that may be before 2000."""
+    """Return whether a kind of a record schema has a date that may be before 2000."""
     return with_days(record_schema, NARROW_DAYS) != record_schema

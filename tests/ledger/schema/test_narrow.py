@@ -15,12 +15,13 @@ from ledger.records.portfolio import fits_kind
 from ledger.schema.changes import schema_mistakes
 from ledger.schema.kinds_file import compile_kinds, default_schema_json
 from ledger.schema.line import line_key, line_problem, typed_digits
-from ledger.schema.narrow import NARROW_DAYS, needs_vote, with_days
+from ledger.schema.narrow import NARROW_DAYS, WIDE_DAYS, needs_vote, with_days
 from ledger.schema.record_types import check_fields, parse_record_schema
 from ledger.schema.scripts import sort_of
 from tests.independent_verifier import kinds as theirs
 from tests.independent_verifier import roster as their_roster
 from tests.releases.release import BEFORE_FORMAT_4, Release
+from tests.support import federation
 from tests.support.licence_issuer import KINDS
 from tests.support.memory_ledger import record
 from tests.support.source_texts import ROOT
@@ -121,6 +122,18 @@ def test_the_vote_is_advised_only_where_it_helps() -> None:
     assert "retention period" in reason(date="1950-06-15")
     prize = parse_record_schema(with_days(default_schema_json(), NARROW_DAYS)).kinds["contest_award"]
     assert "retention period" in check_fields(prize, {"title": "Chess", "date": "1999-06-15"})[0][1]
+
+
+def test_an_enrolment_before_2000_needs_the_vote_and_a_ledger_without_classes() -> None:
+    schema, _ = compile_kinds(federation.KINDS.format(law=federation.LAWS["en"]).encode())
+    fields = {"org_id": "institute", "date": "1991-09-02"}
+    [(_, refusal)] = check_fields(roster_with(schema, 4).record_schema.kinds["enrolment"], fields)
+    assert needs_vote(refusal)
+    assert not check_fields(
+        roster_with(with_days(schema, WIDE_DAYS), 4).record_schema.kinds["enrolment"], fields
+    )
+    of_schools = default_schema_json()
+    assert with_days(of_schools, WIDE_DAYS)["kinds"]["enrolment"] == of_schools["kinds"]["enrolment"]
 
 
 def test_a_kind_in_another_script_needs_format_4() -> None:
