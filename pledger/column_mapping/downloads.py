@@ -57,6 +57,17 @@ def read_list(data: bytes, file: str, encoding: str, language: Language) -> File
     return replace(sheets, sheets=list(map(_without_record_ids, sheets.sheets)))
 
 
+def check_encoding_named(file: FileSheets, encoding: str) -> None:
+    """Raise `ListMalformed` if a file that nobody looks at is not Unicode, and has no named ``encoding``."""
+    if file.legacy and not encoding:
+        text = Sentence(
+            "the file is not UTF-8, and a wrong encoding would garble the names: name its encoding, which "
+            "may be {encoding}, or save it as CSV UTF-8",
+            file.legacy.encoding,
+        )
+        raise no_list(file.name, text).with_advice("list.unnamed_encoding")
+
+
 def record_id_column(cells: Mapping[int, str]) -> int | None:
     """Return the column of `RECORD_ID`, if a row is a download's header in any language."""
     return next((column for column, text in cells.items() if text.casefold() in _ID_HEADERS), None)

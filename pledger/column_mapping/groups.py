@@ -1,8 +1,10 @@
 """Asks about the ignored columns that sort the rows into a few groups, such as "Active" and "Deceased".
 
 Such a column may say that a row is not to be recorded. Only a person knows what its words mean, so the rule
-looks at the shape of the column, and has no list of words. The answer about each word is remembered. A word
-that is new in a later file holds back only its own rows.
+looks at the shape of the column, unless its header is known to describe the person. The answer about each
+word is remembered. A word that is new in a later file holds back only its own rows.
+
+A column with marks in only a few rows may override the marks that are read, so these rows are asked about.
 """
 
 import re
@@ -12,13 +14,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from ledger.sentence import Sentence
 from pledger.column_mapping.layout import Column, Layout
 from pledger.column_mapping.marks import mark_of
-from pledger.column_mapping.questions import NUMBERS, ROWS, Form, Question
+from pledger.column_mapping.maxima import names_maximum
+from pledger.column_mapping.questions import NUMBERS, ROWS, VALUE, Form, Question, SchoolData
 from pledger.column_mapping.records import RowOutcomes
 from pledger.column_mapping.scopes import parse_scope, word_scope
 from pledger.column_mapping.subjects import NOTHING
-from pledger.column_mapping.words import has_words, is_name, plain
+from pledger.column_mapping.words import days_in, has_words, is_name, plain, term_of
 from pledger.drafts.rows import YES
 
+_EXAM = re.compile(r"(?:exam|экз)\w*\.?(?: (?:mark|grade|оценка|отметка))?")
 GROUPS_MAX = 8
 """A column with more different texts describes the pupils, and does not sort them."""
 _MARKS_MAX = 2
@@ -45,7 +49,9 @@ def left_out_groups(layout: Layout, form: Form) -> dict[int, str]:
     return left_out
 
 
-def ask_about_groups(tables: Sequence[tuple[Layout, RowOutcomes]], form: Form) -> dict[Question, str]:
+def ask_about_groups(
+    tables: Sequence[tuple[Layout, RowOutcomes]], school: SchoolData, form: Form
+) -> dict[Question, str]:
     """Hold back the rows of each group that has no answer. Return all groups, each with its answer or "".
 
     The question comes last, when it is known which columns are ignored and which rows would be recorded.
@@ -54,7 +60,7 @@ def ask_about_groups(tables: Sequence[tuple[Layout, RowOutcomes]], form: Form) -
     if not any(made.records or left_out_groups(layout, form) for layout, made in tables):
         return {}
     answers = dict[Question, str]()
-    for column, groups in _sorting_columns(tables, form):
+    for column, groups in _sorting_columns(tables, school, form):
         for word, places in groups.items():
             layout, _, row = places[0]
             text = _text(layout, row, column)
@@ -69,7 +75,7 @@ def ask_about_groups(tables: Sequence[tuple[Layout, RowOutcomes]], form: Form) -
 
 
 def _sorting_columns(
-    tables: Sequence[tuple[Layout, RowOutcomes]], form: Form
+    tables: Sequence[tuple[Layout, RowOutcomes]], school: SchoolData, form: Form
 ) -> Iterator[tuple[Column, Mapping[str, Sequence[_Place]]]]:
     """Yield each ignored column that sorts the rows, with the rows of each `plain` word.
 
@@ -77,13 +83,17 @@ def _sorting_columns(
     """
     columns = dict[str, Column]()
     groups = defaultdict[str, dict[str, list[_Place]]](dict)
+    overriding = set[str]()
     for layout, made in tables:
-        strangers = {row for unsure in made.unsure for row in unsure.rows}
-        faulty = {row for row, records in made.records.items() if all(one.faults for one in records)}
-        rows = sorted({*made.records, *made.asked, *left_out_groups(layout, form)} - strangers - faulty)
+        rows = _rows_to_sort(layout, made, form)
         for column in layout.ignored:
             columns.setdefault(column.about, column)
-            is_filter = NOTHING in _answers_about(column, form)
+            answers = _answers_about(column, form)
+            if column.place in layout.personal and NOTHING not in answers:
+                continue
+            if _may_override(layout, column, rows, school):
+                overriding.add(column.about)
+            is_filter = NOTHING in answers or column.about in overriding
             found = groups[column.about]
             for row in rows:
                 found.setdefault(plain(_text(layout, row, column)), []).append((layout, made, row))
@@ -95,6 +105,27 @@ def _sorting_columns(
         is_few = fewest <= len(groups[about]) <= GROUPS_MAX
         if NOTHING in answers or (is_few and _are_groups(column, groups[about])):
             yield column, groups[about]
+        elif about in overriding:
+            yield column, {word: places for word, places in groups[about].items() if word != NOTHING}
+
+
+def _rows_to_sort(layout: Layout, made: RowOutcomes, form: Form) -> list[int]:
+    strangers = {row for unsure in made.unsure for row in unsure.rows}
+    faulty = {row for row, records in made.records.items() if all(one.faults for one in records)}
+    return sorted({*made.records, *made.asked, *left_out_groups(layout, form)} - strangers - faulty)
+
+
+def _may_override(layout: Layout, column: Column, rows: Sequence[int], school: SchoolData) -> bool:
+    """Return whether an ignored column has marks in at most half of the rows, and nothing else.
+
+    Lessons, exams, subjects, terms and maxima may be sparse too, but their headers tell them apart.
+    """
+    is_lesson = days_in(column.title) or not (column.header and has_words(column.header[-1]))
+    is_named = any(school.subjects.find(one) or term_of(one) or names_maximum(one) for one in column.header)
+    if is_lesson or is_named or _EXAM.fullmatch(plain(column.title)) or not layout.mapping.having(VALUE):
+        return False
+    texts = [text for row in rows if (text := _text(layout, row, column)) != NOTHING]
+    return 0 < 2 * len(texts) <= len(rows) and all(map(mark_of, texts))
 
 
 def _are_groups(column: Column, groups: Mapping[str, Sequence[_Place]]) -> bool:

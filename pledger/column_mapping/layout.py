@@ -118,6 +118,8 @@ class Layout:
     lines: Lines
     why: str = ""
     """Why the whole table is left out."""
+    personal: frozenset[int] = frozenset()
+    """The places of the columns without a meaning that are known to describe the person."""
 
     @property
     def ignored(self) -> list[Column]:
@@ -126,10 +128,13 @@ class Layout:
 
     @property
     def unexplained(self) -> list[Column]:
-        """The filled columns that are ignored, although no answer says so. A dash fills no cell."""
+        """The filled columns that are ignored, although no answer says so, and are not `personal`.
+
+        A dash fills no cell.
+        """
         return [
             column
             for column in self.columns
-            if not (column.meaning or column.why or column.is_left_out)
+            if not (column.meaning or column.why or column.is_left_out or column.place in self.personal)
             and any(self.grid.text(row, column.place).strip("-–—") for row in self.lines.rows)
         ]

@@ -53,13 +53,13 @@ def ask_about_maxima(layout: Layout, made: RowOutcomes, scales: Scales, form: Fo
         points = {row: float(record.cells[VALUE]) for row, record in records.items()}
         found = (*_in_header(column, made), *_in_rows(layout, column, made), *in_columns)
         maxima = [maximum for maximum in found if _fits(maximum, points)]
+        of_one = list(_in_fractions(points))
         for row, record in records.items():
             top = scales.top(record.cells["scale"])
-            if top == 100 and _PER_CENT.search(
-                plain(f"{column.title} {layout.grid.text(row, column.place)}")
-            ):
+            if top == 100 and "%" in layout.grid.text(row, column.place):
                 continue
-            if other := next((one for one in maxima if one.amounts.get(row, top) != top), None):
+            possible = of_one if top == 100 and _PER_CENT.search(plain(column.title)) else maxima + of_one
+            if other := next((one for one in possible if one.amounts.get(row, top) != top), None):
                 amount = str(other.amounts[row])
                 about = word_scope(column.about, amount)
                 answer = form.ask(Question(OUT_OF, about, column.title, (amount, str(top)), other.source))
@@ -87,12 +87,24 @@ def _fits(maximum: _Maximum, points: Mapping[int, float]) -> bool:
     return 2 * sum(within) >= len(within) if maximum.is_named else all(within)
 
 
+def names_maximum(header: str) -> bool:
+    """Return whether a header has a word such as "max" or "out of"."""
+    return bool(_NAMED.search(plain(header)))
+
+
 def _amount(text: str, *patterns: re.Pattern[str]) -> int:
     """Return the maximum that the first of the ``patterns`` finds in a text, or 0."""
     found = (
         pattern.fullmatch(text) if pattern is _BARE else pattern.search(plain(text)) for pattern in patterns
     )
     return next((int(match[match.lastindex or 0]) for match in found if match), 0)
+
+
+def _in_fractions(points: Mapping[int, float]) -> Iterator[_Maximum]:
+    """Yield the maximum 1 if no mark exceeds it, and some have a fraction: 0.85 may be 85 per cent."""
+    fraction = next((amount for amount in points.values() if 0 < amount < 1), None)
+    if fraction and max(points.values()) <= 1:
+        yield _Maximum(str(fraction), dict.fromkeys(points, 1), is_named=False)
 
 
 def _in_header(column: Column, made: RowOutcomes) -> Iterator[_Maximum]:
@@ -109,7 +121,7 @@ def _in_rows(layout: Layout, column: Column, made: RowOutcomes) -> Iterator[_Max
     first = min(made.pupils, default=0)
     for row in (row for row in grid.rows if row not in made.pupils and row not in layout.header):
         text = " ".join(grid.texts(row))
-        is_named = bool(_NAMED.search(plain(text)))
+        is_named = names_maximum(text)
         cell = grid.text(row, column.place)
         is_under_header = top < row < first and not is_name(layout.mapping.name_in(grid, row))
         amount = _amount(cell, _BARE, _IN_WORDS, _IN_SIGNS) if is_named or is_under_header else 0
@@ -124,9 +136,10 @@ def _in_columns(layout: Layout, made: RowOutcomes) -> Iterator[_Maximum]:
         different = set(texts.values())
         in_words = {text: amount for text in different if (amount := _amount(text, _IN_WORDS, _IN_SIGNS))}
         bare = {text: amount for text in different if (amount := _amount(text, _BARE))}
-        is_named = bool(in_words or _NAMED.search(plain(column.title)))
-        is_known = column.is_ambiguous or meanings_called(column.title)
-        if is_named or (len(bare) == len(different) <= len(texts) / 2 and not is_known):
+        is_named = bool(in_words) or names_maximum(column.title)
+        is_label = any(amount > 100 and amount % 5 for amount in bare.values())  # such as room 101
+        is_known = column.is_ambiguous or meanings_called(column.title) or column.place in layout.personal
+        if is_named or (len(bare) == len(different) <= len(texts) / 2 and not (is_known or is_label)):
             known = bare | in_words
             amounts = dict[int, int]()
             last = 0

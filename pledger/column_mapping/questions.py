@@ -33,6 +33,8 @@ sets                 about        value
 ``rows``             column       yes or ``-``: the same for all words of an ignored column without an answer
 ``out-of``           ``2!C:40``   yes or ``-``: whether the points with this maximum fit their scale
 ``pupil``            row or name  a local id, or ``-``
+``is-number``        ``2!A:word`` yes or ``-``: whether a word without a digit is a pupil's number
+``one-name``         row          yes or ``-``: whether to enrol a pupil without a surname or a first name
 ``mark``             cell         which of two marks for one fact counts
 ``wording``          words        yes: a doubtful title or result, or a new subject, is signed as it is
 a field              anything     its value; for a heading, in the rows below the heading
@@ -65,7 +67,8 @@ LATER = "later"
 EXACT = "exact"
 """The answer that accepts the columns whose headers match exactly."""
 OWN_LAYOUT = "own_layout"
-"""The answer to ``words`` that pledger's own headers imply: yes, except for a failure or an absence."""
+"""The answer that pledger's own headers imply. To ``words`` it says yes, except for a failure or an absence.
+To ``repeat`` it says no, except for the pupil."""
 CONFIRMED = "confirmed"
 """The note in a saved mapping that a person has named an ambiguous column as marks."""
 IGNORE = "ignore-columns"
@@ -80,6 +83,10 @@ ROWS = "rows"
 """The meaning of a filter column, whose values decide which rows are imported."""
 OUT_OF = "out-of"
 """The question whether points fit their scale, although the file seems to give another maximum."""
+IS_NUMBER = "is-number"
+"""The question whether a word such as "n/a", in a column of numbers, is a pupil's number."""
+ONE_NAME = "one-name"
+"""The question whether to enrol a pupil whose surname or first name is empty."""
 PLACE = "place"
 """The meaning of a column with places in a contest. A bare number would mean nothing on a certificate."""
 WORDING = "wording"

@@ -27,6 +27,7 @@ from pledger.column_mapping.layout import (
 from pledger.column_mapping.lines import ADULTS, LineFinder
 from pledger.column_mapping.marks import Scales
 from pledger.column_mapping.maxima import ask_about_maxima
+from pledger.column_mapping.personal import describes_person
 from pledger.column_mapping.pupils import is_mostly_unknown
 from pledger.column_mapping.questions import (
     CONFIRMED,
@@ -199,7 +200,7 @@ def read_file(
     _check_mark_count(layouts, file.name)
     _ask_about_unexplained(layouts, form)
     tables = [_read_table(*pair, schools, school, form) for pair in zip(found, layouts, strict=True)]
-    groups = ask_about_groups([(table.layout, table) for table in tables], form)
+    groups = ask_about_groups([(table.layout, table) for table in tables], school, form)
     _hold_doubtful_records(tables, kind, school, form)
     return Reading(
         kind=kind if kind in school.kinds else "",
@@ -304,7 +305,7 @@ def _implied_answers(tables: Sequence[Table], school: SchoolData, answers: Answe
     for kind in kinds:
         columns = [_own_columns(table, kind, given) for table in tables]
         if all(columns):
-            said = {("kind", ""): kind.name, ("repeat", ""): NOTHING}
+            said = {("kind", ""): kind.name, ("repeat", ""): OWN_LAYOUT}
             if "title" not in given:  # the list of a single contest also has those who were absent
                 said["words", ""] = OWN_LAYOUT
             fitting.append(said | {key: meaning for found in columns for key, meaning in found.items()})
@@ -345,6 +346,7 @@ def _layouts(tables: Sequence[Table], school: SchoolData, form: Form) -> list[La
         mapped.sort(key=lambda column: order.index(column.place) if column.place in order else 0)
         headings = form.answer("headings", grid.about[0], *like.about)
         mapping = ColumnMapping(columns=mapped, headings="" if headings == NOTHING else headings)
+        lines = LineFinder(grid, table.header, mapping, school, form).lines()
         layouts.append(
             Layout(
                 grid=grid,
@@ -352,11 +354,24 @@ def _layouts(tables: Sequence[Table], school: SchoolData, form: Form) -> list[La
                 like=like.key,
                 columns=columns,
                 mapping=mapping,
-                lines=LineFinder(grid, table.header, mapping, school, form).lines(),
+                lines=lines,
                 why=_why_table_left_out(grid, form),
+                personal=frozenset(_personal_places(grid, columns, lines.rows, school, form)),
             )
         )
     return layouts
+
+
+def _personal_places(
+    grid: Grid, columns: Sequence[Column], rows: Sequence[int], school: SchoolData, form: Form
+) -> Iterator[int]:
+    """Yield the places of the ignored columns that describe the person, and are no field of the kind."""
+    kind = school.kinds.get(form.answer("kind", ""))
+    for column in columns:
+        if kind and not column.meaning and not any(answers_in_header(column, kind, school)):
+            cells = (grid.text(row, column.place) for row in rows)
+            if describes_person(column.title, cells, may_have_marks=kind.name != CLASS_LIST):
+                yield column.place
 
 
 def _why_table_left_out(grid: Grid, form: Form) -> str:
@@ -580,7 +595,7 @@ def _ask_about_unread(layout: Layout, kind: Kind, school: SchoolData, form: Form
         yield form.ask(Question("marks", about, choices=_titles(grid, columns)), grid.about[0], "")
     if not kind.is_achievement:
         return
-    ignored = (column.place for column in layout.columns if not (column.meaning or column.why))
+    ignored = (column.place for column in layout.ignored if column.place not in layout.personal)
     unread = tuple(
         grid.column_name(at) for at in ignored if any(grid.text(row, at) for row in layout.lines.rows)
     )

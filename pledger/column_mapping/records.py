@@ -32,9 +32,11 @@ from pledger.column_mapping.marks import Mark, Scales, is_excused, is_no_mark, m
 from pledger.column_mapping.pupils import Mention, PupilChooser
 from pledger.column_mapping.questions import (
     DAYS,
+    IS_NUMBER,
     LATER,
     NAME_FIELDS,
     NUMBERS,
+    ONE_NAME,
     OWN_LAYOUT,
     PLACE,
     ROWS,
@@ -81,6 +83,7 @@ _FAULTS: Mapping[str, str] = {
 _ROUNDED = Sentence("the number in this cell is not the one that it shows: type the number that is meant")
 _NO_MARK = Sentence("no mark")
 _DASHES = "-–—"
+_DIGIT = re.compile("[0-9]")
 _PLACE_NUMBER = re.compile(r"[0-9]{1,4}(?:[-–][0-9]{1,4})?|[IVX]{1,4}")
 
 
@@ -185,6 +188,8 @@ def parse_cell(name: str, text: str, kind: Kind, school: SchoolData) -> str:
     if name == "school_year" or part.get("format") == "date":
         values = words.years_in(text) if name == "school_year" else _days_for(kind, text)
         return min(values) if len(values) == 1 else ""
+    if name == "class_level" and not text.isdecimal() and (group := words.year_group_in(text)):
+        return group
     if part.get("type") == "integer" or name in DAYS:
         return text if text.isdecimal() else ""
     return text
@@ -355,13 +360,17 @@ class _RecordMaker:
         for column in self._columns.get(ROWS, ()):
             if self._is_word_open(row, column):
                 raise _Waiting
-        names = self._mapping.name_columns
-        if names and not (self._mapping.name_in(self._grid, row) or self._number_in(row)):
-            self._check_empty(names[0])
+        who = self._mapping.name_columns or self._mapping.having(*NUMBERS)
+        if who and not (self._mapping.name_in(self._grid, row) or self._number_in(row)):
+            self._check_empty(who[0], is_implied=False)
 
-    def _check_empty(self, column: Column) -> None:
-        """Raise `_Waiting` until a person has said whether an empty cell repeats the cell above it."""
-        if not self._form.ask(Question("repeat", column.about, column.title), ""):
+    def _check_empty(self, column: Column, *, is_implied: bool = True) -> None:
+        """Raise `_Waiting` until a person has said whether an empty cell repeats the cell above it.
+
+        ``is_implied`` says whether pledger's own headers answer that.
+        """
+        wider = [""] if is_implied or self._form.answer("repeat", "") != OWN_LAYOUT else []
+        if not self._form.ask(Question("repeat", column.about, column.title), *wider):
             raise _Waiting
 
     def _with_pupils(self, rows: list[int]) -> list[int]:
@@ -557,7 +566,7 @@ class _RecordMaker:
 
     def _enrolment(self, row: int) -> dict[str, str]:
         """Return name, class and local id of a child, and the fields of the enrolment."""
-        fields = {name: self._cell(row, name) for name in NUMBERS}
+        fields = {name: self._new_number(row, name) for name in NUMBERS}
         fields["name"] = self._own_answer("name", row) or self._name_of(row)
         if has_classes(self._school.kinds):
             fields |= self._enrolment_in_class(row)
@@ -566,6 +575,29 @@ class _RecordMaker:
             fields |= self._fields(row, None, ["entry_type", "date"])
         email = {EMAIL: self._cell(row, EMAIL).strip(_DASHES)} if EMAIL in self._columns else {}
         return {name: text for name, text in fields.items() if text} | email  # an empty address counts
+
+    def _new_number(self, row: int, meaning: str) -> str:
+        """Return a number of a child. Ask about a word such as "n/a", if most rows have digits there."""
+        text = self._cell(row, meaning)
+        if not text or _DIGIT.search(text) or text in self._school.pupils.by_id:
+            return text
+        [column, *_] = self._columns[meaning]
+        if column.place not in self._places_with_digits:
+            return text
+        answer = self._form.ask(
+            Question(IS_NUMBER, word_scope(column.about, plain(text)), text), plain(text), ""
+        )
+        self._is_held |= not answer
+        return text if answer == YES else ""
+
+    @cached_property
+    def _places_with_digits(self) -> set[int]:
+        """The columns of numbers in which at least half of the different texts have a digit."""
+        places = (column.place for column in self._mapping.having(*NUMBERS))
+        texts = {place: {self._grid.text(row, place) for row in self._grid.rows} - {""} for place in places}
+        return {
+            at for at, own in texts.items() if 2 * sum(bool(_DIGIT.search(one)) for one in own) >= len(own)
+        }
 
     def _enrolment_in_class(self, row: int) -> dict[str, str]:
         """Return the class of a child, and the fields of the enrolment with the year of study."""
@@ -604,8 +636,12 @@ class _RecordMaker:
         return self._form.ask(question)
 
     def _name_of(self, row: int) -> str:
-        """Return a child's name. Ask the user about an implausible middle name, such as "n/a"."""
+        """Return a child's name. Ask about a missing part, and an implausible middle name such as "n/a"."""
         name = self._mapping.name_in(self._grid, row)
+        known = self._school.pupils.by_id.get(self._number_in(row))
+        is_partial = any(not self._cell(row, part) for part in self._filled_name_parts)
+        if name and is_partial and not (known and known.name == name):
+            self._is_held |= self._is_open(Question(ONE_NAME, self._grid.about_row(row), name), LEFT_OUT, "")
         middle = self._cell(row, "patronymic")
         is_foreign = middle.istitle() and not re.search("[а-я/]", middle)
         if not middle or is_patronymic(middle) or is_foreign:
@@ -613,6 +649,12 @@ class _RecordMaker:
         answer = self._form.ask(Question("patronymic", plain(middle), middle))
         self._is_held |= not answer
         return name if answer == YES else name.removesuffix(middle).strip()
+
+    @cached_property
+    def _filled_name_parts(self) -> list[str]:
+        """Of surname and first name, those that have a column which is not empty."""
+        rows = self._grid.rows
+        return [part for part in ("surname", "first_name") if any(self._cell(row, part) for row in rows)]
 
     def _days(self, row: int, possible: str) -> dict[str, str] | None:
         """Return the days present, excused and unexcused; None if they do not add up.

@@ -16,6 +16,7 @@ from pledger.column_mapping.layout import Layout, is_in_header, named_by
 from pledger.column_mapping.questions import (
     CONFIRMED,
     IGNORE,
+    IS_NUMBER,
     OUT_OF,
     ROWS,
     SUBJECT,
@@ -29,16 +30,19 @@ from pledger.column_mapping.reading import Reading, read_file
 from pledger.column_mapping.scopes import parse_scope
 from pledger.column_mapping.tables import tables_of
 from pledger.drafts.rows import YES
+from pledger.sheets.csv_text import ENCODINGS
 from pledger.sheets.reader import FileSheets
 
 PERIOD = ("school_year", "term", "date")
 """The fields that give the date or period of a record."""
+_ENCODING = "text-encoding", ""
+"""The key of the line with the encoding. No field has a hyphen, and release 0.8.0 ignores the line."""
 _FORMAT = 2
 """The version of the saved format. Release 0.1.0 wrote no version."""
 _OF_TABLES = ("turned", "split", "header")
 _OF_FILES = (*_OF_TABLES, "kind", "scale", "counted_in", "names", "headings", "school", "formulas", "short")
 """Answers about a sheet or the file that describe the export format of the school's software."""
-_OF_WORDS = (ROWS, OUT_OF, VALUE, SUBJECT, "term", "scale", "class_level", "result_type")
+_OF_WORDS = (ROWS, OUT_OF, IS_NUMBER, VALUE, SUBJECT, "term", "scale", "class_level", "result_type")
 """The fields for which the meanings of words are saved for the next file, beside an achievement's choices."""
 
 
@@ -56,7 +60,13 @@ class SavedMapping:
     @property
     def answers(self) -> dict[Key, str]:
         """The answers by their keys, without the years of study of classes, which earlier releases saved."""
-        return {line[:2]: line[2] for line in self.lines if not _is_about_one_year(*line)}
+        lines = (line for line in self.lines if line[:2] != _ENCODING and not _is_about_one_year(*line))
+        return {line[:2]: line[2] for line in lines}
+
+    @property
+    def encoding(self) -> str:
+        """The encoding of files that are not Unicode; "" if nobody has named it or seen it."""
+        return next((line[2] for line in self.lines if line[:2] == _ENCODING and line[2] in ENCODINGS), "")
 
 
 def headers_of(file: FileSheets, school: SchoolData, answers: Answers) -> str:
@@ -94,16 +104,18 @@ def is_about_rows(key: Key) -> bool:
 
 
 def mapping_of(
-    reading: Reading, file: FileSheets, school: SchoolData, *, is_seen: bool = False
+    reading: Reading, file: FileSheets, school: SchoolData, *, is_seen: bool = False, encoding: str = ""
 ) -> SavedMapping:
     """Return the user's answers about a file that can be reused for the next file with the same header.
 
     ``is_seen`` says that a person has seen the preview, and so has left out the columns that it ignores.
+    ``encoding`` was named for the file, and is kept even if this file has not needed it.
     """
     answers = reading.answers
     kind = school.kinds.get(reading.kind)
     with_choices = {name for name, _ in kind.choices()} if kind and kind.is_achievement else set()
     kept = {key: value for key, value in answers.items() if _is_of_mapping(key, with_choices)}
+    kept[_ENCODING] = file.legacy.encoding if file.legacy else encoding
     kept |= {group.key: answer for group, answer in reading.groups.items()}
     for layout in (table.layout for table in reading.tables):
         kept |= _left_out_notes(layout, is_seen=is_seen)

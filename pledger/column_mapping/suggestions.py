@@ -1,7 +1,7 @@
 """Suggests the meanings of columns and of words in them. A suggestion applies only if the user accepts it.
 
-An unknown header costs the user one choice, and only in the first file that has it. So do not extend the list
-of headers just to make one particular file work.
+An unknown header costs the user one choice, and only in the first file that has it. So the list has the
+headers that many programs use, and none that just makes one particular file work.
 
 A header is *ambiguous* if it may mean marks, or else a year or a class: "Grade", "Year". Such a column is
 never suggested as marks. A person is asked instead.
@@ -32,7 +32,7 @@ from pledger.column_mapping.questions import (
     meanings_of,
 )
 from pledger.column_mapping.records import codes_of
-from pledger.column_mapping.words import has_words, is_absence, plain, term_of
+from pledger.column_mapping.words import has_words, is_absence, plain, term_of, year_group_in
 from pledger.drafts.kinds import CLASS_LIST, MARKS, importable
 from pledger.drafts.names import level_in
 from pledger.i18n import LANGUAGES, in_language
@@ -42,14 +42,17 @@ _PUPIL = "ученика?|учащ(?:ийся|егося|иеся)|обучаю�
 _SHORT_ADMISSION = "ad(?:m|mission)? ?no"
 _HEADERS = {
     "name": f"{_PUPIL}|фио|ф и о|фамилия (?:и )?имя(?: отчество)?|фамилия и о|фамилия инициалы"
-    "|name|eleve|nom",
+    "|name|full name|last first|eleve|nom",
     "surname": "фамилия|last name|family name|nachname",
     "first_name": "имя|given name|forename|prenom|vorname",
     "patronymic": "отчество",
-    "local_id": f"личный номер|id|id number|number|admission number|upn|{_SHORT_ADMISSION}",
+    "local_id": f"личный номер|id|id number|number|admission number|upn|{_SHORT_ADMISSION}"
+    r"|(?:номер |no )?(?:личного дела|л д)|личное дело(?: no)?|номер (?:по|в) алфавитной книге|идентификатор"
+    r"|(?:\w+ )?(?:student|pupil) (?:id|no)|(?:sis|mis|sourced) id",
     "email": "e ?mail(?: address)?|(?:адрес )?(?:эл|электронн(?:ая|ой)) почт[аы]|почта",
-    "class": "form|reg(?: group)?|homeroom|tutor group|classe|klasse",
-    "class_level": "параллель|year group|grade level",
+    "class": "form|reg|home ?room|(?:form |reg |registration |tutor )+group"
+    "|(?:reg|registration) forms?(?: s)?|(?:class|form) name|classe|klasse",
+    "class_level": "параллель|year group|nc year|grade level",
     "letter": "литера",
     SUBJECT: "предметы?|дисциплина|course|fach",
     "term": "четверть|триместр|полугодие|semester",
@@ -57,12 +60,22 @@ _HEADERS = {
     VALUE: "(?:итоговая )?(?:оценка|отметка)|итог|(?:final )?(?:grade|mark)",
     "date": "дата|date",
     "expires": "действител(?:ен|ьно) до|срок действия|expir(?:es|y|ation)(?: date| on)?|valid until",
+    "document_no": "(?:document|certificate|diploma) (?:number|no)|номер (?:документа|диплома|сертификата)",
     "title": "мероприятие|олимпиада|конкурс|contest",
     "result": "награда|диплом|award",
     PLACE: "место|place",
 }
 """Maps each meaning to a pattern of its usual headers, in addition to pledger's own labels."""
 _PATTERNS = {name: re.compile(pattern) for name, pattern in _HEADERS.items()}
+_ADMISSION = re.compile(
+    r"date of (?:admission|entry|enroll?ment)|(?:admissions?|entry|enroll?ment|start) date|date admitted"
+    r"|дата (?:зачисления|поступления|приема|прибытия|начала обучения)"
+)
+"""Matches the headers of the date in a class list. In a list of diplomas they mean another day."""
+_YEAR_OF_STUDY = re.compile(r"(?:year|yr)(?: group.*)?")
+"""Matches the headers of the year of study in a class list, if the cells are such years."""
+_BARE_NUMBER = re.compile(r"номер|код|№|no\.?|ref(?:erence)?|code")
+"""Matches the headers above the pupils' numbers, or else above the numbers of the rows."""
 _WORD_FOR_PUPIL = re.compile(rf"^(?:{_PUPIL}|legal) | (?:{_PUPIL})$")
 _DESCRIPTIVE = re.compile(
     r"(?:(?:nc )?(?:year|yr|y1|annee)(?: group)?|form|class|age|no|#|год(?: \w+ния)?|класс|возраст|№.*)\.?"
@@ -148,6 +161,7 @@ def suggest(layouts: Sequence[Layout], school: SchoolData, form: Form) -> dict[K
         if form.is_guided and kind.is_achievement:
             found = _for_achievements(layout, layouts, found, school)
         found = _with_ids(found, layout, kind, school)
+        found = _with_year_of_study(found, layout, kind)
         free = {
             column.about
             for column in layout.columns
@@ -178,7 +192,36 @@ def _with_ids(found: dict[Key, str], layout: Layout, kind: Kind, school: SchoolD
         cells = _cells([layout], column) if plain(column.title) == "pupil" and not column.why else []
         if cells and all(text in school.pupils.by_id and not text.isdecimal() for text in cells):
             return found | {("column", column.about): "local_id"}
+        if _BARE_NUMBER.fullmatch(plain(column.title)) and not column.why:
+            cells = [text for text in _cells([layout], column) if text]
+            if _are_pupil_numbers(cells, school, are_new=kind.name == CLASS_LIST):
+                return found | {("column", column.about): "local_id"}
     return found
+
+
+def _with_year_of_study(found: dict[Key, str], layout: Layout, kind: Kind) -> dict[Key, str]:
+    """Suggest a class list's column "Year" with cells such as "9" or "Year 9", unless there are two."""
+    if kind.name != CLASS_LIST or "class_level" in found.values():
+        return found
+    columns = [
+        column
+        for column in layout.columns
+        if _YEAR_OF_STUDY.fullmatch(plain(column.title))
+        and not (column.why or column.is_left_out)
+        and all(map(year_group_in, _cells([layout], column)))
+    ]
+    return found | {("column", column.about): "class_level" for column in columns if len(columns) == 1}
+
+
+def _are_pupil_numbers(cells: Sequence[str], school: SchoolData, *, are_new: bool) -> bool:
+    """Return whether texts are numbers of pupils, and too large to count the rows."""
+    if all(
+        len(text.removesuffix(".")) <= len(str(2 * len(cells) + 10)) and text[0].isdecimal() for text in cells
+    ):
+        return False
+    if are_new:
+        return len(set(cells)) == len(cells) and all(any(map(str.isdecimal, text)) for text in cells)
+    return all(text in school.pupils.by_id for text in cells)
 
 
 def _spare_numbers(
@@ -235,7 +278,8 @@ def suggest_word(question: Question, kind: Kind, school: SchoolData) -> str:
 
 def _for_columns(columns: Sequence[Column], kind: Kind, school: SchoolData) -> dict[Key, str]:
     """Return the answers that the headers suggest. Of two columns for one field, neither is suggested."""
-    found = {one.about: dict(answers_in_header(one, kind, school)) for one in columns if not one.why}
+    usable = (column for column in columns if not (column.why or column.is_left_out))
+    found = {column.about: dict(answers_in_header(column, kind, school)) for column in usable}
     for column in columns if kind.name == MARKS else ():
         if column.is_ambiguous and ("column", VALUE) in found.get(column.about, {}).items():
             del found[column.about]
@@ -330,6 +374,8 @@ def answers_in_header(column: Column, kind: Kind, school: SchoolData) -> Iterato
         yield from {"column": VALUE, **named}.items()
     elif column.header and (own := _labelled(column.header[-1], kind)):
         yield "column", own
+    elif kind.name == CLASS_LIST and _ADMISSION.fullmatch(plain(column.title)):
+        yield "column", "date"
     elif column.header and all(map(meanings_called, column.header)):
         called = meanings_called(column.header[-1])
         called |= {"category"} if SUBJECT in called and kind.is_achievement else set()

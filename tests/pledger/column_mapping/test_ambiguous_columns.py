@@ -89,7 +89,8 @@ def test_added_columns_give_the_true_records_or_nothing(
     assert not before.refused and set(marks(before)) <= set(true)
     assert marks(before) == true or before.questions or before.unsure
     if before.rows and not is_guided:
-        assert all(column.meaning for column in before.tables[0].layout.columns)
+        layout = before.tables[0].layout
+        assert all(column.meaning or column.place in layout.personal for column in layout.columns)
     assert (marks(after), after.questions) == (true, [])
 
 

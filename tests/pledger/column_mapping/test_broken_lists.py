@@ -53,7 +53,8 @@ class Ugly:
     says: str = ""
     asks: str = ""
     """The field that a person is asked about."""
-    remark: str = ""
+    read_as: str = ""
+    """The encoding of a file that is not Unicode, whose words a person is shown."""
     form: str = "kind=subject_result columns=exact"
     """A person's answers."""
 
@@ -135,25 +136,23 @@ UGLY: dict[str, Ugly] = {
     "an empty column at the end": Ugly(data=LIST.replace("\n", ";\n"), records=2),
     "spaces around everything": Ugly(data=LIST.replace(";", " ; ").replace("q1", "\u00a0q1 "), records=2),
     # Encodings.
-    "windows-1251": Ugly(data=RUSSIAN.encode("cp1251"), records=2, remark="read as windows-1251"),
-    "windows-1251, said": Ugly(data=RUSSIAN.encode("cp1251"), encoding="windows-1251", records=2),
-    "windows-1251 with one Russian word": Ugly(data=LIST.encode("cp1251"), records=2, remark="'Алгебра'"),
-    "koi8-r": Ugly(data=RUSSIAN.encode("koi8-r"), records=2, remark="read as koi8-r"),
-    "koi8-r, said": Ugly(data=RUSSIAN.encode("koi8-r"), encoding="koi8-r", records=2),
-    "cp866": Ugly(data=RUSSIAN.encode("cp866"), records=2, remark="read as cp866"),
-    "mac-cyrillic": Ugly(data=RUSSIAN.encode("mac-cyrillic"), records=2, remark="read as mac-cyrillic"),
-    "latin-1": Ugly(
+    "windows-1251": Ugly(data=RUSSIAN.encode("cp1251"), records=2, read_as="windows-1251"),
+    "windows-1251 with one Russian word": Ugly(data=LIST.encode("cp1251"), records=2, read_as="windows-1251"),
+    **{
+        f"{name}, said": Ugly(data=RUSSIAN.encode(name), encoding=name, records=2, read_as=name)
+        for name in ("windows-1251", "koi8-r", "cp866", "mac-cyrillic")
+    },
+    "latin-1, said": Ugly(
         data=LIST.replace("Алгебра", "Müller").encode("latin-1"),
+        encoding="windows-1252",
         records=2,
-        remark="read as windows-1252",
+        read_as="windows-1252",
     ),
     "utf-16": Ugly(data=RUSSIAN.encode("utf-16"), records=2),
     "utf-16, the other way round": Ugly(data=b"\xfe\xff" + RUSSIAN.encode("utf-16-be"), records=2),
     "utf-16 without a mark": Ugly(data=LIST.encode("utf-16-le"), records=2),
     "half a letter at the end": Ugly(data=RUSSIAN.encode()[:-20] + b"\xd0", says="not utf-8", row=3),
-    "another encoding than was said": Ugly(
-        data="\ufeff" + LIST, encoding="windows-1251", says="choose that encoding"
-    ),
+    "another encoding than was said": Ugly(data="\ufeff" + LIST, encoding="windows-1251", records=2),
     # Headers.
     "russian headers": Ugly(data=RUSSIAN, records=2),
     "shouted and underlined headers": Ugly(
@@ -169,7 +168,7 @@ UGLY: dict[str, Ugly] = {
     "headers in the middle": Ugly(data=f"{LIST}{HEAD}\n", records=2),
     # Rows.
     "a total below": Ugly(data=LIST + "Итого;;;;;9;\n", asks="pupil"),
-    "a total by class": Ugly(data=LIST + ";Всего по классу:;;;;2;\n", asks="pupil"),
+    "a total by class": Ugly(data=LIST + ";Всего по классу:;;;;2;\n", asks="repeat"),
     "a row too long": Ugly(
         data=LIST.replace(";5;", ";5;5;"), row=2, says="8 cells, but the other rows have 7"
     ),
@@ -189,11 +188,11 @@ UGLY: dict[str, Ugly] = {
     "a formula": Ugly(data=with_value("ru5", "=2+3"), row=2, column="value", says="a formula"),
     "a formula in disguise": Ugly(data=with_value("ru5", "'=2+3"), row=2, column="value", says="a formula"),
     "a zero byte": Ugly(
-        data=LIST.replace("Алгебра", "А\x07Г"), row=2, column="subject_title", says="control"
+        data=LIST.replace("Алгебра", "А\x07Г"), row=2, column="subject_title", says="invisible"
     ),
     "nobody enrolled": Ugly(data=LIST.replace("7a-02", "7a-99"), asks="pupil"),
     "a local id on the other keyboard": Ugly(data=LIST.replace("7a-02", "7а-02"), asks="pupil"),
-    "no local id": Ugly(data=LIST.replace("7a-02", ""), asks="pupil"),
+    "no local id": Ugly(data=LIST.replace("7a-02", ""), asks="repeat"),
     "a row twice": Ugly(data=LIST + ONE + "\n", records=2),
     "two marks of one fact": Ugly(data=LIST + ONE.replace(";5;", ";4;"), asks="mark"),
     # Values.
@@ -230,7 +229,7 @@ UGLY: dict[str, Ugly] = {
     "an empty ZIP": Ugly(data=archive({}), says="an empty ZIP"),
     "a ZIP cut off": Ugly(data=archive({"a": LIST})[:60], says="damaged"),
     "an XLS named .xlsx": Ugly(
-        data=b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1" + bytes(600), says="damaged or protected"
+        data=b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1" + bytes(600), says="damaged, or protected"
     ),
     "a binary workbook": Ugly(data=archive({"xl/workbook.bin": b"\0"}), says="XLSB"),
     "a web page named .xls": Ugly(
@@ -364,7 +363,7 @@ def test_an_ugly_file_is_read_as_what_it_means_or_told_where_it_is_wrong(case: U
     asked = {question.key[0] for question in (*found.reading.questions, *found.reading.unsure)}
     assert asked == set(case.asks.split())
     assert case.asks or len(found.records) == case.records
-    assert case.remark in " ".join(found.remarks) and bool(case.remark) == bool(found.remarks)
+    assert found.encoding == case.read_as
 
 
 def records_of(name: str) -> list[tuple[str, Mapping[str, Any]]]:

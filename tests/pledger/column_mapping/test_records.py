@@ -146,7 +146,7 @@ CASES = {
         ["2026-12-14 transfer"],
     ),
     "a day of arrival in an ignored column": Case(
-        f"ФИО;Класс;Дата прибытия\n{ONE};7а;28.12.2026\n",
+        f"ФИО;Класс;Прибыл\n{ONE};7а;28.12.2026\n",
         CLASSES,
         "date=2026-09-01",
         "date",
