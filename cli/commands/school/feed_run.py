@@ -72,7 +72,9 @@ def run_and_report(session: Session, source: FeedSource, options: ImportOptions)
         code = output.INCOMPLETE if run.cases else output.DONE
     code = max([code, *(output.judge_error(error)[0] for error in errors)])
     value = {**_value(run), "source": source.name, "exit_code": code}
-    output.print_answer(replace(answer_of(run.added), value=value, parts=tuple(_parts(run, dry_run=dry_run))))
+    output.print_answer(
+        replace(answer_of(run.added), value=value, parts=tuple(_parts(run, source.last_day, dry_run=dry_run)))
+    )
     colleagues = read_colleagues(session.store)
     if not (colleagues.folder and colleagues.all):
         output.remark(
@@ -90,6 +92,7 @@ def _value(run: FeedRun) -> dict[str, Any]:
         "new": run.new,
         "changed": run.changed,
         "unwanted": run.unwanted,
+        "running": run.running,
         "recorded": run.added.recorded,
         "corrected": 0,
         "waiting": run.added.waiting,
@@ -99,7 +102,7 @@ def _value(run: FeedRun) -> dict[str, Any]:
     }
 
 
-def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
+def _parts(run: FeedRun, last_day: datetime.date | None, *, dry_run: bool) -> Iterator[Part]:
     if run.account:
         yield from map(translated, run.account.date_orders)
         yield translated(run.account.summary)
@@ -112,11 +115,15 @@ def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
         unwanted=run.unwanted,
     )
     yield from answer_of(run.added).parts
-    if run.unnamed:
+    if run.due:
         yield say(
-            'Rows without a name: {number}. Add the key "name", so that a changed pupil number is noticed.',
-            run.unnamed,
+            "Rows of attendance that are left out, because their term may not be over: {number}. The first "
+            "will be signed on {day}.",
+            number=run.running,
+            day=run.due,
         )
+    if run.due and last_day and last_day < run.due:
+        yield say("This import ends before that day. Give --until a later day, or import these rows by hand.")
     if run.cases:
         yield say(
             "Questions from this import that wait for the clerk's decision in pledger office: {cases}.",

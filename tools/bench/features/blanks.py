@@ -102,7 +102,11 @@ class _Blanks:
     def feed_file(self) -> str:
         """JSON Lines with as many marks as the school has pupils."""
         marks = [next(self.school.free_marks) for _ in self.school.roll.pupils]
-        rows = ({"pupil": mark.pupil, "kind": "subject_result", "fields": mark.fields} for mark in marks)
+        names = {pupil.number: pupil.name for pupil in self.school.roll.pupils}
+        rows = (
+            {"pupil": mark.pupil, "name": names[mark.pupil], "kind": "subject_result", "fields": mark.fields}
+            for mark in marks
+        )
         return self.school.write("".join(f"{json.dumps(row)}\n" for row in rows), ".jsonl")
 
     @property

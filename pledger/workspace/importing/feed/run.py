@@ -4,7 +4,7 @@
 A row that                             is
 =====================================  ===========================================================
 is as in the last run                  left alone, without a question to the node
-is new                                 signed
+is new                                 signed, unless it has no name or is a running total
 differs, is unclear, or has gone       a case for the office (`pledger.workspace.store.local.feed_cases`)
 =====================================  ===========================================================
 
@@ -16,8 +16,9 @@ person too while more than a tenth of the rows differ from the ledger, and if th
 (`pledger.workspace.importing.feed.periods`).
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import date
 from itertools import compress
 
 from ledger.records.record import Record
@@ -55,6 +56,8 @@ MANY_DIFFER = Sentence(
     "Many other rows differ from the ledger. Check that the journal has the right period, scale and numbers."
 )
 
+NO_NAME = Sentence("The row has no name. Check that the journal has not given this number to another pupil.")
+
 _LASTING: tuple[CaseReason, ...] = ("conflict", "withdrawn", "doubt")
 """The kinds of cases that stay open until their row changes or a person decides."""
 
@@ -73,8 +76,10 @@ class FeedRun:
     """Whether new rows wait for a person."""
     doubt: str
     """Why a person has to approve this export, or an empty text."""
-    unnamed: int
-    """Number of JSON lines that have no name beside the pupil's number."""
+    running: int
+    """Number of totals that are left out until their period has ended."""
+    due: date | None
+    """The first day on which one of these can be signed."""
     cases: Sequence[FeedCase]
     """The cases that nobody has decided."""
     account: Account | None
@@ -157,9 +162,10 @@ class _Comparison:
         self._declined = {problem.where for problem in self.plan.problems if problem.code == DECLINED}
         elsewhere = self._recorded_elsewhere()
         self.rows = {digest: digest in elsewhere or last.get(digest, False) for digest in drafts}
+        unnamed = self._take_unnamed()
         self._doubt = period_doubt(session, export, rows.drafts, self._new_or_differing(asked), live)
 
-        self._found = self._cases_with_problems(asked)
+        self._found = [*self._cases_with_problems(asked), *unnamed]
         self._changed = sum(
             case.reason == "conflict" for case in _decided_as("open", [*self._lasting, *self._found])
         )
@@ -179,6 +185,12 @@ class _Comparison:
         known = {digest for digest, is_elsewhere in last.items() if is_elsewhere or digest in signed}
         known |= {case.row for case in self._lasting}
         return [draft for digest, draft in drafts.items() if digest not in known]
+
+    def _take_unnamed(self) -> list[FeedCase]:
+        """Take the new rows without a name out of the plan, and return them as cases."""
+        unnamed = [draft for draft in self.plan.drafts if draft.where in self._rows.unnamed]
+        self.plan = _part_of(self.plan, lambda draft: draft.where not in self._rows.unnamed)
+        return [self._continued(_case_about(draft, "doubt", [NO_NAME])) for draft in unnamed]
 
     def _recorded_elsewhere(self) -> set[bytes]:
         """Return the digests of the rows that the ledger has in records other than the feed's own."""
@@ -213,9 +225,7 @@ class _Comparison:
     def plan_to_sign(self) -> ListPlan:
         """Return the plan without the rows that wait."""
         waiting = {case.row for case in self._waiting}
-        is_free = [row_digest(one.pseudonym, one.kind, one.fields) not in waiting for one in self.plan.drafts]
-        drafts = list(compress(self.plan.drafts, is_free))
-        return replace(self.plan, drafts=drafts, records=list(compress(self.plan.records, is_free)))
+        return _part_of(self.plan, lambda one: row_digest(one.pseudonym, one.kind, one.fields) not in waiting)
 
     def outcome(self) -> tuple[FeedRun, tuple[FeedCase, ...]]:
         """Return the run's result before signing, and all rows and records for people to decide on."""
@@ -235,7 +245,8 @@ class _Comparison:
             unwanted=self._rows.declined + len(self._declined) + len(self.plan.skipped),
             is_held=bool(self._waiting),
             doubt="" if self._is_approved and not self._waiting else self._doubt,
-            unnamed=self._rows.unnamed,
+            running=len(self._rows.running),
+            due=self._rows.due,
             cases=[case for case in distinct if case.decision == "open"],
             account=self._rows.account,
         )
@@ -255,7 +266,7 @@ class _Comparison:
         elif existing:
             reason = "conflict"
             texts += [self._doubt] if self._doubt else []
-        case = _case_about(draft, reason, texts)
+        case = _case_about(draft, reason, [*texts, NO_NAME] if draft.where in self._rows.unnamed else texts)
         return self._continued(replace(case, record=existing.hash if existing else b""))
 
     def _continued(self, case: FeedCase) -> FeedCase:
@@ -267,7 +278,7 @@ class _Comparison:
 
         A school's system drops past school years and pupils who have left, so their records are not reported.
         """
-        drafts = self._rows.drafts
+        drafts = [*self._rows.drafts, *self._rows.running]
         tags = self._session.outbox.tags
         facts = {tags.fact(draft.pseudonym, draft.identity) for draft in drafts}
         first_year = min((draft.period for draft in drafts), default="")
@@ -284,6 +295,11 @@ class _Comparison:
                 and tags.fact_of(record) not in facts
             ):
                 yield FeedCase(reason="missing", pseudonym=record.pseudonym, record=record.hash)
+
+
+def _part_of(plan: ListPlan, is_kept: Callable[[Draft], bool]) -> ListPlan:
+    kept = list(map(is_kept, plan.drafts))
+    return replace(plan, drafts=list(compress(plan.drafts, kept)), records=list(compress(plan.records, kept)))
 
 
 def _case_about(draft: Draft, reason: CaseReason, texts: Sequence[str]) -> FeedCase:
@@ -317,4 +333,6 @@ def _drafts_by_digest(source: str, drafts: Sequence[Draft]) -> dict[bytes, Draft
 
 
 def _is_lasting(case: FeedCase) -> bool:
+    if case.decision == "open" and case.texts == (pack(NO_NAME),):
+        return False  # the row is signed as soon as the source has its name
     return case.reason in _LASTING or (case.reason == "held" and case.decision == "leave")

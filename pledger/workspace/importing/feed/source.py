@@ -6,24 +6,27 @@ has a different layout, nothing is imported.
 A school year, term or date that is given as a setting would stay in use after its period, and the next
 period's marks would then overwrite this period's. So such a setting is accepted only together with a last
 day, and a school year or date only within that school year.
+
+Attendance is a running total until its term is over, and a feed only adds. So it is left out until then.
 """
 
 import unicodedata
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 
+from ledger.records.school_terms import HOLIDAYS, term_days, terms_in
 from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence, pack
-from pledger.column_mapping.downloads import read_list
+from pledger.column_mapping.downloads import check_encoding_named, read_list
 from pledger.column_mapping.questions import ROWS, Answers, Question
-from pledger.column_mapping.reading import read_file
+from pledger.column_mapping.reading import Reading, read_file
 from pledger.column_mapping.row_outcomes import Account, account_of
 from pledger.column_mapping.saved import PERIOD, SavedMapping, find_saved
 from pledger.column_mapping.scopes import parse_scope
 from pledger.column_mapping.subjects import NOTHING
 from pledger.drafts.facts import OTHER_NAME, draft_facts
-from pledger.drafts.kinds import CLASS_LIST
+from pledger.drafts.kinds import ATTENDANCE, CLASS_LIST
 from pledger.drafts.rows import LOCAL_ID, Draft, draft_rows
 from pledger.errors import CellProblem, ListMalformed, UnreadableSource, Usage
 from pledger.workspace.importing.preview import school_of
@@ -69,8 +72,12 @@ class SourceRows:
     """Number of rows that a family does not want recorded. No clerk can decide otherwise."""
     unsure: frozenset[str] = frozenset()
     """Local ids of the pupils whom the rows of a case may mean."""
-    unnamed: int = 0
-    """Number of JSON lines without the pupil's name."""
+    unnamed: frozenset[tuple[str, str]] = frozenset()
+    """The rows (`Draft.where`) that have no name beside the pupil's number."""
+    running: Sequence[Draft] = ()
+    """The totals whose period has not ended. They are not among the ``drafts``."""
+    due: date | None = None
+    """The first day on which one of these can be signed."""
     account: Account | None = None
     """What happened to each row of a table."""
     excused: Sequence[Mapping[str, str]] = ()
@@ -96,7 +103,19 @@ def read_source(session: Session, source: FeedSource) -> SourceRows:
             "the import is set to the school year {other}, but it is now {year}", other=min(others), year=year
         )
         raise UnreadableSource(source.name, why).with_advice("feed.period")
-    return rows
+    return _without_running_totals(session, rows)
+
+
+def _without_running_totals(session: Session, rows: SourceRows) -> SourceRows:
+    """Set aside the attendance of terms that may still go on. No record has a school's own term dates."""
+    today = session.now().astimezone().date()
+    terms = terms_in(session.record_schema)
+    totals = [draft for draft in rows.drafts if draft.kind == ATTENDANCE]
+    periods = {(draft.period, draft.fields["term"]) for draft in totals}
+    due = {period: day for period in periods if (day := term_days(*period, terms)[1] + HOLIDAYS) > today}
+    running = {draft.where: draft for draft in totals if (draft.period, draft.fields["term"]) in due}
+    drafts = [draft for draft in rows.drafts if draft.where not in running] if running else rows.drafts
+    return replace(rows, drafts=drafts, running=[*running.values()], due=min(due.values(), default=None))
 
 
 def _check_last_day(source: FeedSource, today: date) -> None:
@@ -122,7 +141,9 @@ def _check_last_day(source: FeedSource, today: date) -> None:
 
 def _read_table(session: Session, source: FeedSource, mapping: SavedMapping) -> SourceRows:
     school = school_of(session)
-    sheets = read_list(source.data, source.name, source.encoding, school.language)
+    encoding = source.encoding or mapping.encoding
+    sheets = read_list(source.data, source.name, encoding, school.language)
+    check_encoding_named(sheets, encoding)
     if (saved := find_saved([mapping], sheets, school)) is None:
         why = Sentence("the column headers do not match the saved import settings")
         raise UnreadableSource(source.name, why).with_advice("feed.headers")
@@ -150,7 +171,7 @@ def _read_table(session: Session, source: FeedSource, mapping: SavedMapping) -> 
     drafts, problems = draft_rows(reading.rows, kind, session.writer())
     account = account_of(reading.tables, problems)
     account.check()
-    local_ids = {(row.file, row.cell or str(row.number)): row.cells.get(LOCAL_ID, "") for row in reading.rows}
+    local_ids = {row.where: row.cells.get(LOCAL_ID, "") for row in reading.rows}
     cases = [
         *(FeedCase(reason="unclear", texts=_stored(asked.text)) for asked in questions),
         *(
@@ -165,9 +186,17 @@ def _read_table(session: Session, source: FeedSource, mapping: SavedMapping) -> 
         cases=cases,
         declined=_count_declined(problems),
         unsure=unsure,
+        unnamed=frozenset(_unnamed_rows(reading)),
         account=account,
         excused=reading.excused,
     )
+
+
+def _unnamed_rows(reading: Reading) -> Iterator[tuple[str, str]]:
+    for table in reading.tables:
+        for row, records in table.records.items():
+            if not table.layout.mapping.name_in(table.layout.grid, row):
+                yield from (record.where for record in records)
 
 
 def _unanswered_text(questions: Sequence[Question]) -> Sentence:
@@ -192,7 +221,9 @@ def _read_lines(session: Session, source: FeedSource) -> SourceRows:
         cases=cases,
         declined=_count_declined(problems),
         unsure=frozenset(local_ids[problem.where] for problem in problems if problem.code == OTHER_NAME),
-        unnamed=sum(not fact.name for fact in facts.values()),
+        unnamed=frozenset(
+            (source.name, str(number)) for number, fact in facts.items() if not fact.name.strip()
+        ),
     )
 
 

@@ -87,10 +87,21 @@ class School:
         self.meet()
         return answer
 
-    def lines(self, facts: Sequence[object], *words: str, code: int = 0) -> dict[str, Any]:
-        """Run the feed with JSON Lines."""
+    @property
+    def names(self) -> dict[str, str]:
+        return {local_id: pupil.name for local_id, pupil in self.clerk.register().pupils.items()}
+
+    def lines(
+        self, facts: Sequence[object], *words: str, code: int = 0, source: str = "moodle"
+    ) -> dict[str, Any]:
+        """Run the feed with JSON Lines. A line gets its pupil's name, unless it has the key itself."""
+        names = self.names
+        facts = [
+            {"name": names.get(str(fact.get("pupil")), ""), **fact} if isinstance(fact, dict) else fact
+            for fact in facts
+        ]
         text = "".join(f"{json.dumps(fact)}\n" for fact in facts)
-        return self.run(self.feed.file("marks.jsonl", text), *words, code=code)
+        return self.run(self.feed.file("marks.jsonl", text), *words, code=code, source=source)
 
     def meet(self) -> None:
         with at_work(self.clerk) as session:
@@ -135,7 +146,9 @@ def school(new_clerk: Clerk, nodes: Nodes, tmp_path: Path, monkeypatch: pytest.M
     go_online(new_clerk, nodes)
     facts = ("--set", "date=2026-09-01", "--set", "entry_type=next_year", "--set", "class_level=7")
     new_clerk.type("import", NIGHTS / "class.csv", "--yes", *NOTICE_2026, *facts)
-    grant(new_clerk.agency, "feed", role="feed", kinds=("contest_award", "subject_result"))
+    grant(
+        new_clerk.agency, "feed", role="feed", kinds=("attendance_summary", "contest_award", "subject_result")
+    )
     made = School(new_clerk, clerk_of(new_clerk.agency, tmp_path / "feed", "feed"))
     (tmp_path / "drive").mkdir()
     for own, other in ((made.clerk, made.feed), (made.feed, made.clerk)):
@@ -168,13 +181,54 @@ def outcome(answer: dict[str, Any]) -> tuple[int, int, dict[str, int]]:
 
 
 def test_a_feed_is_not_asked_about_unread_columns(school: School) -> None:
-    file = school.clerk.file("cup.csv", "local_id;Дата;ОУ;Статус\nM-001;01.10.2026;Лицей № 2;Призёр\n")
+    row = f"M-001;01.10.2026;Лицей № 2;Призёр;{school.names['M-001']}"
+    file = school.clerk.file("cup.csv", f"local_id;Дата;ОУ;Статус;ФИО\n{row}\n")
     saved = school.clerk.folder / "cup.json"
     options = ("--set=kind=contest_award", "--set=columns=exact", "--set=title=Cup")
     school.clerk.type("import", file, *options, "--set=ignore=C-D", "--dry-run", "--save-reading", saved)
     assert outcome(school.run(file, "--reading", saved, "--set=title=Cup")) == (1, 0, {})
     [award] = live_records(school.clerk, "contest_award")
     assert award.fields == {"title": "Cup", "date": "2026-10-01"}
+
+
+def test_a_new_row_without_a_name_waits_for_the_clerk_or_for_its_name(school: School) -> None:
+    first, second, third = map(mark, PUPILS[:3])
+    nameless = [row | {"name": ""} for row in (first, second, third)]
+    assert outcome(school.lines([first, *nameless[1:]], code=3)) == (1, 0, {"doubt": 2})
+    assert outcome(school.lines([nameless[0], second, nameless[2]], code=3)) == (1, 0, {"doubt": 1})
+    assert school.value(PUPILS[2]) == ""
+    school.decide("doubt", "follow")
+    assert school.value(PUPILS[2]) == "4"
+    assert outcome(school.lines(nameless)) == (0, 0, {})
+
+
+def test_attendance_is_left_out_until_its_term_is_over(
+    school: School, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def totals(days: int) -> list[dict[str, Any]]:
+        fields = {"school_year": "2026/2027", "term": "q3", "excused": 0, "unexcused": 0}
+        fields |= {"days_possible": days, "present": days}
+        return [{"pupil": pupil, "kind": "attendance_summary", "fields": fields} for pupil in PUPILS[:12]]
+
+    clock = MovedClock(monkeypatch, school.clerk.agency, nodes)
+    for day, days in ((date(2027, 1, 12), 1), (date(2027, 4, 13), 50)):
+        clock.go_to(day)
+        answer = school.lines(totals(days))
+        assert (outcome(answer), answer["running"]) == ((0, 0, {}), 12)
+    clock.later(1)
+    assert outcome(school.lines(totals(50))) == (12, 0, {})
+
+
+def test_a_feed_names_the_encoding_or_has_it_from_its_mapping(school: School) -> None:
+    name = school.clerk.register().pupils["M-001"].name
+    text = f"local_id;name;title;date\nM-001;{name};Кубок;01.10.2026\n"
+    file, saved, named = school.clerk.file("cup.csv", text), *(school.clerk.folder / one for one in "ab")
+    saving = ("import", file, "--kind=contest_award", "--dry-run", "--save-reading")
+    school.clerk.type(*saving, saved)
+    school.clerk.type(*saving, named, "--encoding=cp866")
+    file.write_bytes(text.encode("cp866"))
+    assert name.split()[0] not in json.dumps(school.run(file, "--reading", saved, code=6), ensure_ascii=False)
+    assert outcome(school.run(file, "--reading", named)) == (1, 0, {})
 
 
 def moodle_recipe(folder: Path, year: int = 2026) -> tuple[list[str], list[str]]:
@@ -188,8 +242,10 @@ def moodle_recipe(folder: Path, year: int = 2026) -> tuple[list[str], list[str]]
 def moodle_export(school: School, value: str, entered: int = 30) -> Path:
     """Return the export of a course in which the first pupils have a mark for the first quarter."""
     header = (NIGHTS / "published.csv").read_text(encoding="utf-8").splitlines()[0]
+    names = {pupil: ",".join(reversed(name.split(" ", 1))) for pupil, name in school.names.items()}
     rows = [
-        f",,{pupil},,,,,,{value if number < entered else '-'},-,0,0" for number, pupil in enumerate(PUPILS)
+        f"{names[pupil]},{pupil},,,,,,{value if number < entered else '-'},-,0,0"
+        for number, pupil in enumerate(PUPILS)
     ]
     return school.feed.file("course.csv", "\n".join([header, *rows]))
 
@@ -283,7 +339,7 @@ def test_no_query_slips_into_another_year(
     school: School, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def run(source: str, *facts: object, code: int = 0) -> None:
-        school.run(school.feed.file("rows", "\n".join(map(json.dumps, facts))), source=source, code=code)
+        school.lines(facts, source=source, code=code)
 
     def award(pupil: str, day: str) -> object:
         return {"pupil": pupil, "kind": "contest_award", "fields": {"title": "Chess", "date": day}}
@@ -369,10 +425,10 @@ def test_a_feed_that_stops_for_new_groups_says_how_to_answer(school: School, tmp
 
     def export(*departments: str) -> Path:
         rows = (
-            f"{pupil};2026/2027;q1;Алгебра;ru5;term;4;{department}"
+            f"{pupil};2026/2027;q1;Алгебра;ru5;term;4;{department};{school.names[pupil]}"
             for pupil, department in zip(PUPILS, departments, strict=False)
         )
-        header = "local_id;school_year;term;subject_title;scale;result_type;value;Department"
+        header = "local_id;school_year;term;subject_title;scale;result_type;value;Department;name"
         return school.feed.file("marks.csv", "\n".join([header, *rows]))
 
     saved = tmp_path / "marks.json"
@@ -826,8 +882,9 @@ def test_a_feed_signs_nothing_twice_for_a_child_who_came_back(school: School) ->
 
 def test_a_new_group_in_an_ignored_column_holds_back_only_its_rows(school: School) -> None:
     def export(*states: str) -> str:
-        rows = (f"M-00{at};Алгебра;5;{state}\n" for at, state in enumerate(states, 1))
-        return "local_id;Предмет;Отметка;Статус\n" + "".join(rows)
+        pairs = zip(PUPILS, states, strict=False)
+        rows = (f"{pupil};Алгебра;5;{state};{school.names[pupil]}\n" for pupil, state in pairs)
+        return "local_id;Предмет;Отметка;Статус;ФИО\n" + "".join(rows)
 
     file = school.feed.file("marks.csv", export("учится", "учится", "на дому"))
     reading = file.with_name("reading.json")
