@@ -13,6 +13,7 @@ from pledger.column_mapping.row_outcomes import Account
 from pledger.column_mapping.saved import PERIOD
 from pledger.drafts.names import sort_key
 from pledger.i18n import headings, quoted, say, translated
+from pledger.sheets.csv_text import LegacyText
 from pledger.spoken import spoken, value_text
 from pledger.workspace.importing.preview import Preview
 from pledger.workspace.importing.questions import key_text, meaning_title, source_of, title_of, worded
@@ -64,6 +65,15 @@ def table_parts(layout: Layout, reading: Reading) -> Iterator[Part]:
     ]
     if layout.like == grid.key:
         yield Table(columns=headings(["column", "header", "value", "meaning"]), rows=rows)
+
+
+def legacy_text(legacy: LegacyText) -> str:
+    """Show the words of a file that is not Unicode, for a person to check."""
+    return say(
+        "The file is not UTF-8, and was read as {encoding}. Check these words: {words}",
+        encoding=legacy.encoding,
+        words=", ".join(legacy.words),
+    )
 
 
 def titles_of(layout: Layout) -> list[str]:

@@ -16,6 +16,7 @@ from pledger.workspace.store.register import Register
 from pledger.workspace.sync.delivery import Outcome
 from pledger.workspace.sync.receipts import place_in
 from pledger.workspace.tasks.recording.submit import SubmitResult
+lazy from pledger.workspace.tasks.pupils.enrolment import Enrolment
 
 IDS_SHOWN = 4
 """Most waiting entries to name in a line. ``outbox list`` shows all."""
@@ -186,3 +187,18 @@ def _waiting_value(stored: OutboxEntry) -> dict[str, Any]:
 def _value(stored: OutboxEntry, state: str, index: int | None, *, is_kept: bool = True) -> dict[str, Any]:
     records = [record.hash.hex() for record in stored.records] if is_kept else []
     return {"entry_id": stored.entry_id.hex(), "state": state, "index": index, "records": records}
+
+
+def earlier_admission_texts(enrolment: Enrolment) -> list[str]:
+    """Say which day is signed for the pupils who came before this school year; nothing if there are none."""
+    if not (children := enrolment.admitted_earlier):
+        return []
+    text = say(
+        "{count} pupil came before this school year. An enrolment states this year's class, so it is dated "
+        "1 September {year}. Older marks and achievements can still be recorded.",
+        count=len(children),
+        year=children[0].row.cells["date"][:4],
+        plural="{count} pupils came before this school year. An enrolment states this year's class, so it is "
+        "dated 1 September {year}. Older marks and achievements can still be recorded.",
+    )
+    return [text]

@@ -8,7 +8,6 @@ import datetime
 import shutil
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack
-from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from textwrap import wrap
@@ -19,10 +18,9 @@ from xlsxwriter.exceptions import FileCreateError
 
 from cli.commands.auditor.audit_tables import Cell, Table
 from pledger.base.files import PUBLIC_MODE, create_stream, disk_errors
+from pledger.base.sheet_parts import continued
 from pledger.i18n import current, say, translated
 
-SHEET_ROWS_MAX = 1_048_576
-"""Rows of a sheet, with the header. Excel and LibreOffice open no more."""
 CELL_CHARS_MAX = 16_000
 """A cell holds 32,767 UTF-16 units, and a character can take two. The library would cut in silence."""
 _DAY_FORMATS = {"en": "yyyy-mm-dd", "ru": "dd.mm.yyyy"}
@@ -75,25 +73,18 @@ class _Sheets:
     def add(self, table: Table) -> None:
         """Write a table, into as many sheets as it needs."""
         prose = [(place, column.width) for place, column in enumerate(table.columns) if column.is_prose]
-        rows = iter(table.rows())
-        row = next(rows, None)
-        for part in count(1):
-            sheet = self._sheet(table, part)
+        for title, rows in continued(translated(table.title), table.rows()):
+            sheet = self._sheet(table, title)
             number = 0
-            while row is not None and number < SHEET_ROWS_MAX - 1:
-                number += 1
+            for number, row in enumerate(rows, start=1):
                 if prose:  # LibreOffice does not always fit a row to its text
                     lines = max(len(wrap(str(row.cells[place]), width * 5 // 6)) for place, width in prose)
                     sheet.set_row(number, _LINE_POINTS * min(max(lines, 1), _LINES_MAX))
                 self._write(sheet, number, row.cells, self._formats[row.is_marked])
-                row = next(rows, None)
             sheet.autofilter(0, 0, number, len(table.columns) - 1)
-            if row is None:
-                return
 
-    def _sheet(self, table: Table, part: int) -> Any:
-        title = translated(table.title)
-        sheet = self._book.add_worksheet(title if part == 1 else f"{title} {part}")
+    def _sheet(self, table: Table, title: str) -> Any:
+        sheet = self._book.add_worksheet(title)
         self._stack.callback(sheet.row_data_fh.close)  # after a failure, Windows deletes no open file
         sheet.freeze_panes(1, 0)
         sheet.repeat_rows(0)

@@ -6,7 +6,7 @@ from typing import Any
 from cli.terminal import output
 from cli.wording.advice import correction_command, hour_text, reason_text, signer_text, todo_text
 from cli.wording.answer import Part, Table
-from cli.wording.results import KNOWN_SHOWN
+from cli.wording.results import KNOWN_SHOWN, earlier_admission_texts
 from pledger.errors import ExistingRecord, Undone
 from pledger.i18n import headings, say, say_label
 from pledger.protocol.signed_request import Word
@@ -173,6 +173,7 @@ def enrolment_parts(enrolment: Enrolment) -> list[Part]:
     parts: list[Part] = [
         say("{pupils}, by class: {classes}", pupils=plan, classes=classes) if classes else plan
     ]
+    parts += earlier_admission_texts(enrolment)
     if enrolment.here:
         parts.append(say("Pupils already in the register, left unchanged: {count}", enrolment.here))
     rows = [

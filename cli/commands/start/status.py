@@ -209,6 +209,9 @@ def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_re
             last_day = last_day_of(OWN_RIGHTS.read(SealedStore(workspace.database_path, signer)))
     except LedgerError as error:
         return _rights_not_shown(output.text_of(error))
+    if last_day and workspace.has_agency_left():
+        line = say("Your agency has left the ledger. You can go on reading and downloading your records.")
+        return Section(value={"rights": {"has_rights": True, "last_day": None}}, lines=[line])
     today = now().date()
     has_rights = last_day is not None and last_day >= today
     if not is_reached and not has_rights:

@@ -20,18 +20,18 @@ CurrentView = NewType("CurrentView", WorkspaceView)
 def current_view(session: Session) -> CurrentView:
     """Return the view for records that leave this computer.
 
-    Raises `Refused` if the node refuses the key, and `Unreachable` unless it has sent its news.
+    Raises `Refused` if the node refuses the key, and `Unreachable` unless it has sent its news or is gone.
     """
     if not session.has_news:
         catch_up(session, "colleagues")
     view = WorkspaceView(session.workspace, session.store)
     view.history.check_key()
-    if not session.has_news:
+    if not (session.has_news or session.is_node_gone):
         raise Unreachable(
             "nothing was handed out, because the node at {url} has not confirmed what the families allow. "
             "Try again when it answers",
             session.workspace.settings.url,
-        )
+        ).with_advice("node.no_news")
     return CurrentView(view)
 
 

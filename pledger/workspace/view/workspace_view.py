@@ -7,9 +7,8 @@ database.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
 from datetime import UTC, datetime
-from functools import cached_property, partial
+from functools import cached_property
 
 from ledger.records.record import Record
 from ledger.records.rights import may_read_all, reads_only_own
@@ -17,7 +16,7 @@ from ledger.records.school_terms import TERMS, terms_in
 from ledger.records.state import RecordState, Use, obstacles
 from ledger.records.wishes import answered_on
 from pledger.workspace.model.gradebook import GivenMark, Gradebook, NoMark, SchoolClass, given_mark
-from pledger.workspace.model.pupil import Movement, Pupil
+from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.download_notes import read_downloads
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import WorkspaceFolder
@@ -290,31 +289,9 @@ class WorkspaceView:
         return self._books_by_names[year, names]
 
     def class_in(self, pupil: Pupil, year: str, term: str) -> str:
-        """Return the name of the class in which a pupil's marks of a term were given, or ""."""
+        """Return the name of the class that has a pupil's marks of a term, or ""."""
         stay = self._classes_without_marks(pupil, year).stay_in(pupil, term if term in TERMS else "year")
         return stay.school_class.name if stay else ""
-
-    def _is_after_marks(self, year: str, pupil: Pupil, move: Movement, term: str) -> bool:
-        """Return whether a pupil's move was signed after one of her marks of a term.
-
-        For a key that may not read enrolments, a move counts as signed at the start of its day.
-        """
-        firsts = self._first_versions(pupil, year)
-        own = firsts.get(move.record)
-        moved_ms = own.signed_ms if own else datetime.fromisoformat(move.day).timestamp() * 1000
-        return any(
-            first.signed_ms < moved_ms and (mark := given_mark(first.record)) and mark.term == term
-            for first in firsts.values()
-        )
-
-    def _first_versions(self, pupil: Pupil, year: str) -> Mapping[bytes, IndexedRecord]:
-        """Return a child's live records of a year by hash, each with the time of its first version."""
-        found = dict[bytes, IndexedRecord]()
-        for held in self._records_of(frozenset(self._owners_among({pupil.pseudonym})), year):
-            if held.state != "refused":
-                first = found.pop(held.record.supersedes or b"", None)
-                found[held.record.hash] = replace(held, signed_ms=first.signed_ms) if first else held
-        return found
 
     def state_of_mark(self, mark: NoMark) -> RecordState:
         """Return why a mark is absent from its table: `RecordState.HIDDEN`, `RecordState.ERASED`, or none."""
@@ -405,7 +382,6 @@ class WorkspaceView:
             terms=terms_in(self.record_schema),
             listed=self.lists.subjects,
             erased=self._erasure_news.portfolios("subject_result", year),
-            is_after_marks=partial(self._is_after_marks, year),
         )
 
 

@@ -55,6 +55,8 @@ class UnknownPupils:
     """The pupils whose names are lost for good, as a person has said."""
     is_given_up: bool = False
     """Whether a person has ever said so."""
+    may_have_lone_notices: bool = True
+    """Whether ``pupils`` may be from a node up to 0.8.0, which also listed a notice without an enrolment."""
 
     def count_missing_from(self, register: Register) -> int:
         """Return how many of the pupils a register still lacks."""

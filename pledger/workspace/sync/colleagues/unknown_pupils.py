@@ -43,6 +43,8 @@ _NOT_SENT = Sentence(
 def ask_about_pupils(session: Session, *, from_start: bool = False) -> None:
     """Store which pupils the node has and the register lacks. Without an answer, nothing changes."""
     before = UNKNOWN_PUPILS.read(session.store)
+    if before.may_have_lone_notices and before.pupils:
+        before = replace(before, pupils=frozenset(), after=0)
     unit = session.workspace.settings.unit
     with suppress(Unreachable, ProblemAnswer, Malformed, VerificationError):
         answer = session.ask(partial(ask_enrolled, unit, 0 if from_start else before.after), LOOK_TIMEOUT_S)
@@ -50,9 +52,8 @@ def ask_about_pupils(session: Session, *, from_start: bool = False) -> None:
         unknown = frozenset(name for name in enrolled - before.lost if not has_pupil(session.register, name))
         is_unlisted = not (enrolled or before.after or session.settled.pupils or before.is_given_up)
         has_entries = is_unlisted and lacks_latest(session, of_all_keys=True)
-        UNKNOWN_PUPILS.refresh(
-            session.store, replace(before, pupils=unknown, after=answer.after, has_entries=has_entries)
-        )
+        found = replace(before, pupils=unknown, after=answer.after, has_entries=has_entries)
+        UNKNOWN_PUPILS.refresh(session.store, replace(found, may_have_lone_notices=False))
 
 
 def lacks_pupils(session: Session) -> bool:

@@ -17,8 +17,10 @@ lazy import xlsxwriter
 from ledger.records.record import SALT_BYTES, Record
 from ledger.records.state import Use
 from ledger.schema.record_types import Kind, has_classes
+from pledger.base.sheet_parts import continued
 from pledger.column_mapping.downloads import FIRST_COLUMNS, RECORD_ID, header_of, title_of_kind
 from pledger.drafts.cells import is_formula
+from pledger.drafts.names import loose
 from pledger.drafts.rows import SCHOOL_FIELDS
 from pledger.errors import Usage
 from pledger.i18n import current, in_language, translated
@@ -50,6 +52,19 @@ def records_of_pupils(view: CurrentView, pupils: Sequence[Pupil], year: str = ""
     """Return the pupils' records that may be exported, from a school year or else from all years."""
     found = view.in_year(pupils, year or None, use=Use.EXPORT)
     return [(pupil, held.record) for pupil in pupils for held in found[pupil.pseudonym]]
+
+
+def within_class(view: WorkspaceView, held: Iterable[Held], class_name: str, year: str) -> list[Held]:
+    """Return the records that belong in a class's download for a school year. Each belongs in one class's.
+
+    A record of that year goes by the class that its row shows, and any other by the pupil's present class.
+    """
+    return [
+        (pupil, record)
+        for pupil, record in held
+        for own in [_class_at(view, pupil, record) if record.period == year else ""]
+        if loose(own or pupil.class_name) == loose(class_name)
+    ]
 
 
 def format_records(
@@ -144,22 +159,23 @@ def _without_formula(text: str) -> str:
 
 
 def format_xlsx(tables: Mapping[str, Sequence[Sequence[Cell]]]) -> bytes:
-    """Return a workbook with a sheet for each topic. Every text is stored as a text.
+    """Return a workbook with a sheet for each topic, or several if it needs them. Texts are stored as texts.
 
     Rejected library: openpyxl writes each sheet to a temporary file, which would leave names on the disk.
     """
     stream = io.BytesIO()
-    with xlsxwriter.Workbook(stream, {"in_memory": True}) as workbook:
+    with xlsxwriter.Workbook(stream, {"in_memory": True, "use_zip64": True}) as workbook:
         as_text = workbook.add_format({"num_format": "@"})
         as_header = workbook.add_format({"bold": True})
-        for topic, rows in tables.items():
-            sheet = workbook.add_worksheet(translated(TOPICS[topic]))
-            sheet.freeze_panes(1, 0)
-            for place, cells in enumerate(zip(*rows, strict=True)):
-                width = max(map(len, map(str, set(cells))))
-                sheet.set_column(place, place, min(width + 2, _COLUMN_CHARS_MAX))
-                sheet.write_string(0, place, cells[0], as_header)
-                _write_column(sheet, place, cells[1:], as_text)
+        for topic, (header, *body) in tables.items():
+            for title, rows in continued(translated(TOPICS[topic]), body):
+                sheet = workbook.add_worksheet(title)
+                sheet.freeze_panes(1, 0)
+                for place, cells in enumerate(zip(header, *rows, strict=True)):
+                    width = max(map(len, map(str, set(cells))))
+                    sheet.set_column(place, place, min(width + 2, _COLUMN_CHARS_MAX))
+                    sheet.write_string(0, place, cells[0], as_header)
+                    _write_column(sheet, place, cells[1:], as_text)
     return stream.getvalue()
 
 

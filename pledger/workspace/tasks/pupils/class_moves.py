@@ -4,15 +4,18 @@ import datetime
 import os
 from collections.abc import Mapping, Sequence
 
+from ledger.records.school_terms import closing_day, terms_in
 from ledger.schema.record_types import school_year
-from pledger.drafts.names import level_in, usual_spelling
+from pledger.drafts.names import level_in, sort_key, usual_spelling
 from pledger.drafts.rows import Draft, WriterContext, make_records
 from pledger.errors import CellProblem, ListRefused
 from pledger.i18n import say
+from pledger.workspace.model.gradebook import given_mark
 from pledger.workspace.model.pupil import LEVEL, VOCATIONAL, Pupil, class_fault, some_of, stage_of
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.recording.plan import ListPlan, fetch_verdicts, flush_outbox, make_plan
 from pledger.workspace.tasks.recording.submit import typed_draft
+from pledger.workspace.view.workspace_view import WorkspaceView
 
 UNUSUAL_MOVE = "pupil.unusual_move"
 """Code of the doubt about a move for which `is_unusual` is true."""
@@ -90,6 +93,21 @@ def warnings_about_move(pupil: Pupil, move: Draft) -> list[str]:
         year=move.period,
     )
     return [warning] if is_unusual(pupil, move) else []
+
+
+def marks_going_along(session: Session, pupil: Pupil, move: Draft) -> dict[str, list[str]]:
+    """Return the subjects of the marks that a move takes to the new class, by term (`Gradebook.stay_in`)."""
+    view = WorkspaceView(session.workspace, session.store)
+    terms = terms_in(session.record_schema)
+    day = move.fields["date"]
+    next_move = min((later.day for later in pupil.enrolments if later.day > day), default="9")
+    subjects = {
+        term: list[str]() for term in terms if day <= str(closing_day(move.period, term, terms)) < next_move
+    }
+    for held in view.in_year([pupil], move.period)[pupil.pseudonym]:
+        if (mark := given_mark(held.record)) and mark.term in subjects:
+            subjects[mark.term].append(mark.subject)
+    return {term: sorted(names, key=sort_key) for term, names in subjects.items() if names}
 
 
 def move_pupil(session: Session, pupil: Pupil, to_class: str, day: str, level: str = "") -> tuple[Draft, str]:

@@ -8,9 +8,10 @@ decide, so the child is enrolled only after a confirmation. If that pupil has le
 that she has come back under a new number, which links her two stays (`pledger.workspace.tasks.pupils.stays`).
 Nobody is enrolled while the register lacks pupils (`pledger.workspace.sync.colleagues.unknown_pupils`).
 
-The first day and the way of entry are signed as the row has them. A row that lacks them has a problem. So has
-a day before this school year, because the record would put today's class into an earlier year. In a ledger
-without classes a row needs only its day, which may be in any year.
+The first day and the way of entry are signed as the row has them. A row that lacks them has a problem. A day
+before this school year would put today's class into an earlier year, so such a pupil is enrolled in her class
+from the start of this year (`values_for_year`). In a ledger without classes a row needs only its day, which
+is signed whatever its year.
 """
 
 import datetime
@@ -26,9 +27,11 @@ from typing import Literal
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
+from ledger.schema.fields import is_date
 from ledger.schema.record_types import has_classes, school_year
 from ledger.sentence import Sentence
 from pledger.base.labels import Label
+from pledger.drafts.cells import cell_fault
 from pledger.drafts.kinds import EMAIL
 from pledger.drafts.names import is_called, is_named, level_in, loose, usual_spelling, with_comma, words_of
 from pledger.drafts.rows import (
@@ -67,8 +70,8 @@ from pledger.workspace.sync.colleagues.unknown_pupils import (
     lacks_pupils,
 )
 from pledger.workspace.sync.session import Session
+from pledger.workspace.tasks.pupils.misdated import values_for_year
 from pledger.workspace.tasks.pupils.stays import separate_stay, store_return
-from pledger.workspace.tasks.recording.checks import earlier_year_fault
 from pledger.workspace.tasks.recording.plan import ListPlan, record_plan
 from pledger.workspace.tasks.recording.submit import SubmitResult, typed_draft
 from pledger.workspace.view.workspace_view import WorkspaceView
@@ -77,6 +80,8 @@ type ChildState = Literal["new", "here", "back", "namesake", "wrong"]
 NAMESAKES = "namesakes"
 """Stands for all children who are `ListedChild.is_listed_apart`, in an answer about whom to enrol."""
 NO_CLASSES = Sentence("this ledger has no classes and no years of study")
+_NOBODY = Pupil(local_id="?", pseudonym=bytes(PSEUDONYM_BYTES), name="?")
+"""Stands for the child of a row that has an error."""
 _ADDRESS = re.compile(r"[^\s@,;<>]{1,64}@[^\s@,;<>]{1,200}\.\w{2,}")
 
 
@@ -131,6 +136,8 @@ class ListedChild:
     """The former pupils of this name. The child may be one of them, under a new number."""
     same_as: Pupil | None = None
     """The former pupil who is this child, as a person has said."""
+    admitted_on: str = ""
+    """The day (ISO) in the list, if it is before this school year and so is not signed."""
 
     @property
     def old_ids(self) -> tuple[str, ...]:
@@ -156,6 +163,28 @@ class Enrolment:
     """Changed e-mail addresses by pseudonym. `record_enrolment` stores them, even with no record."""
     known: int = 0
     """Number of pupils in the class register with which the list was compared."""
+
+    def within(self, plan: ListPlan) -> Enrolment:
+        """Return the enrolment without the children whose rows have a problem in its plan."""
+        rows = {problem.where for problem in plan.problems}
+        refused = {child.pupil.pseudonym for child in self.chosen if child.row.where in rows}
+        children = [
+            ListedChild(row=child.row, state="wrong", pupil=child.pupil)
+            if child.is_chosen and child.pupil.pseudonym in refused
+            else child
+            for child in self.children
+        ]
+        return replace(
+            self,
+            children=children,
+            drafts=[draft for draft in self.drafts if draft.where not in rows],
+            emails={person: address for person, address in self.emails.items() if person not in refused},
+        )
+
+    @property
+    def admitted_earlier(self) -> list[ListedChild]:
+        """The children who will be enrolled from the start of this school year, and came before it."""
+        return [child for child in self.chosen if child.admitted_on]
 
     @property
     def chosen(self) -> list[ListedChild]:
@@ -211,7 +240,7 @@ def read_enrolment(
     whether all other namesakes within the list are, and "" to whether all other new children are. A leaver's
     local id says that the child is this leaver, who is enrolled.
     With ``again`` the children in the class register are enrolled again.
-    With ``any_year`` a row may state the class of an earlier school year.
+    With ``any_year`` a row's class is that of the school year of its day, and not of this year.
     With ``gives_numbers`` a new number in the row of a pupil who was enrolled without one becomes hers.
 
     Raises `ListRefused` if the list has new children while the register lacks some of the school's pupils.
@@ -227,7 +256,10 @@ def read_enrolment(
     children = finder.with_second_numbers([_with_email_checked(finder.find(row)) for row in rows])
     if any(child.state in ("new", "back", "namesake") for child in children):
         check_no_pupil_lacking(session)
-    drafts, problems = _drafts(session, children, notice, any_year=any_year)
+    if has_classes(session.record_schema.kinds) and not any_year:
+        year = school_year(session.now().astimezone().date())
+        children = [_in_year(child, year) for child in children]
+    drafts, problems = _drafts(session, children, notice)
     emails = _changed_emails(session, children)
     return Enrolment(
         children=children,
@@ -237,6 +269,15 @@ def read_enrolment(
         emails=emails,
         known=len(session.register.pupils),
     )
+
+
+def _in_year(child: ListedChild, year: str) -> ListedChild:
+    """Return a child who came before a school year with the values that are true of her class in it."""
+    day = child.row.cells.get("date", "")
+    if not is_date(day) or school_year(datetime.date.fromisoformat(day)) >= year:
+        return child
+    row = child.row._replace(cells={**child.row.cells, **values_for_year(day, year)})
+    return replace(child, row=row, admitted_on=day)
 
 
 def _with_email_checked(child: ListedChild) -> ListedChild:
@@ -263,6 +304,7 @@ def record_enrolment(session: Session, enrolment: Enrolment, plan: ListPlan) -> 
     Earlier enrolments that the node refused leave the outbox, if all their pupils are enrolled now. Raises
     `ListRefused`, and changes nothing, if the school has got further pupils since the list was read.
     """
+    enrolment = enrolment.within(plan)
     if enrolment.named.newcomers:
         _check_still_new(session, enrolment)
     _link_stays(session, enrolment.chosen)
@@ -326,7 +368,7 @@ def _link_stays(session: Session, children: Iterable[ListedChild]) -> None:
 
 
 def _drafts(
-    session: Session, children: Iterable[ListedChild], notice: ShownNotice, *, any_year: bool
+    session: Session, children: Iterable[ListedChild], notice: ShownNotice
 ) -> tuple[list[Draft], list[CellProblem]]:
     """Draft two records for each child to enrol (notice shown, enrolment); return them and all problems."""
     drafts = list[Draft]()
@@ -340,10 +382,10 @@ def _drafts(
         schools={},
     )
     for child in children:
-        if child.state == "wrong":
+        if child.state == "wrong" and child.text:
             problems.append(child.row.problem("name", child.text, "pupil.invalid"))
-    year = school_year(session.now().astimezone().date())
-    any_year = any_year or not has_classes(kinds)
+        elif child.state == "wrong":
+            problems += (child.row.problem(name, text) for name, text in child.row.faults.items())
     for child in chosen:
         notice_row = child.row._replace(cells={LOCAL_ID: child.pupil.local_id, **notice.fields}, faults={})
         names = (LOCAL_ID, *kinds["enrolment"].fields)
@@ -352,12 +394,10 @@ def _drafts(
         )
         for kind, row in (("notice", notice_row), ("enrolment", enrolment_row)):
             draft = draft_row(row, kinds[kind], writer)
-            if not isinstance(draft, Draft):
-                problems += draft
-            elif kind == "enrolment" and not any_year and draft.period < year:
-                problems.append(row.problem("date", earlier_year_fault(year)))
-            else:
+            if isinstance(draft, Draft):
                 drafts.append(draft._replace(label=str(Label(draft.file, draft.row, kind))))
+            else:
+                problems += draft
     return drafts, problems
 
 
@@ -412,6 +452,10 @@ class _ChildFinder:
 
     def find(self, row: Row) -> ListedChild:
         """Compare a class list's row with the register: the child is known, back again, new, or an error."""
+        if row.faults:  # such a row has only its faulty cells
+            return ListedChild(
+                row=row._replace(cells={"class": "", **row.cells}), state="wrong", pupil=_NOBODY
+            )
         row = self._with_class(row)
         name = row.cells.get("name", "")
         local_id = row.cells.get(LOCAL_ID, "")
@@ -568,9 +612,8 @@ class _ChildFinder:
 
     def _new_child(self, row: Row, name: str, local_id: str) -> ListedChild:
         """Build the list entry for a child whom the class register lacks; ask about a namesake."""
-        fault = self._id_fault(local_id) if local_id else ""
+        fault = cell_fault(name) or (cell_fault(local_id) or self._id_fault(local_id) if local_id else "")
         local_id = local_id or self._next_id(row.cells["class"])
-        nobody = Pupil(local_id=local_id, pseudonym=bytes(PSEUDONYM_BYTES), name="?")
         if local_id in self._seen:
             fault = say("this pupil is in the list twice: keep one row for each pupil")
         elif re.search(r"\d", name) and not re.search(r"\d", local_id):
@@ -578,11 +621,11 @@ class _ChildFinder:
                 "this looks like a number, not a name: are the columns of names and local ids swapped?"
             )
         if fault:
-            return ListedChild(row=row, state="wrong", pupil=nobody, text=fault)
+            return ListedChild(row=row, state="wrong", pupil=_NOBODY, text=fault)
         try:
             pupil = self._new_line(local_id, name)
         except Malformed as error:
-            return ListedChild(row=row, state="wrong", pupil=nobody, text=str(error))
+            return ListedChild(row=row, state="wrong", pupil=_NOBODY, text=str(error))
         row = row._replace(cells={**row.cells, LOCAL_ID: local_id})
         namesakes = self._namesakes.of(pupil)
         self._similar.add(local_id)

@@ -34,8 +34,16 @@ def misdated_enrolments(
         is_restated = held.record.fields["class_level"] != stated.record.fields["class_level"]
         is_restated &= held.record.period != stated.record.period
         if first.year < year and not (is_restated or _has_moved_on(pupil, year)):
-            how = {"entry_type": "next_year"} if first.day < f"{starts_in(year)}-06-01" else {}
-            yield pupil, held.record, {"date": f"{starts_in(year)}-09-01", **how}
+            yield pupil, held.record, values_for_year(first.day, year)
+
+
+def values_for_year(admitted_on: str, year: str) -> dict[str, str]:
+    """Return the fields that enrol a pupil in her class of a school year, if she came before that year.
+
+    A pupil who was admitted during the summer holidays keeps her way of entry.
+    """
+    how = {"entry_type": "next_year"} if admitted_on < f"{starts_in(year)}-06-01" else {}
+    return {"date": f"{starts_in(year)}-09-01", **how}
 
 
 def _has_moved_on(pupil: Pupil, year: str) -> bool:

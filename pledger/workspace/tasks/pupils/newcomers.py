@@ -163,7 +163,8 @@ def _objections(newcomer: Newcomer, row: Row, child: ListedChild) -> Iterator[Ce
     if code and child.text and not (child.same_as or is_in_class) and code not in newcomer.confirmed:
         yield row.problem(LOCAL_ID, child.text, code)
     for name, text in row.cells.items() if child.is_chosen else ():
-        if name != "class" and child.row.cells[name] != text:
+        is_redated = child.admitted_on and name in ("date", "entry_type")
+        if name != "class" and child.row.cells[name] != text and not is_redated:
             yield row.problem(name, _as_changed(text, child.row.cells[name]))
 
 

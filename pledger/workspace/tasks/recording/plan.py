@@ -198,14 +198,16 @@ def make_plan(
 ) -> ListPlan:
     """Check drafts here and at the node; return the records that can be signed, and all problems.
 
-    ``problems`` are those of rows that gave no draft. ``confirmed`` are the codes of doubts that are answered
-    for all drafts. With ``again`` the drafts may restore withdrawn facts. With ``skips_erased`` a fact that a
-    family had erased is left out, and is no problem.
+    A row is signed whole or not at all: any problem, also one of the given ``problems``, removes all its
+    drafts. ``confirmed`` are the codes of doubts that are answered for all drafts. With ``again`` the drafts
+    may restore withdrawn facts. With ``skips_erased`` a fact that a family had erased is left out, and is no
+    problem.
 
     With ``dry_run`` the node is asked without sending the waiting entries first. Raises `ListRefused` if the
     key has no rights.
     """
     confirmed = {*confirmed, FACT_WITHDRAWN} if again else confirmed
+    drafts = _outside_rows(drafts, problems)
     is_online = bool(drafts) and not session.is_offline and (dry_run or flush_outbox(session))
     other_stays = OtherStays(session, drafts, is_online=is_online)
     drafts, judged_here = other_stays.sort_out(drafts)
@@ -255,7 +257,7 @@ def make_judged_plan(
 ) -> ListPlan:
     """Return the same as `make_plan`, but raise `Unreachable` unless the node has checked the drafts."""
     plan = make_plan(session, drafts, problems, again=again, confirmed=confirmed, skips_erased=skips_erased)
-    if drafts and not plan.is_checked:
+    if not plan.is_checked and _outside_rows(drafts, problems):
         raise Unreachable("the node could not be asked which records already exist, so nothing was signed")
     return plan
 
@@ -279,6 +281,11 @@ def _problems_except(
     findings: Iterable[tuple[Draft, CellProblem]], harmless: Collection[CellProblem]
 ) -> list[CellProblem]:
     return [problem for _, problem in findings if problem not in harmless]
+
+
+def _outside_rows(drafts: Sequence[Draft], problems: Iterable[CellProblem]) -> Sequence[Draft]:
+    rows = {problem.where for problem in problems}
+    return [draft for draft in drafts if draft.where not in rows] if rows else drafts
 
 
 def _without_rows(

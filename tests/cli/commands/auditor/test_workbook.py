@@ -9,10 +9,10 @@ import openpyxl
 import pytest
 from openpyxl.utils.escape import unescape
 
-from cli.commands.auditor import workbook
 from cli.commands.auditor.audit_tables import Cell, Row, Table
 from cli.commands.auditor.workbook import write_workbook
 from ledger.errors import MissingData, StoreError
+from pledger.base import sheet_parts
 
 pytestmark = pytest.mark.slow
 
@@ -60,7 +60,7 @@ def test_dates_and_numbers_are_real(tmp_path: Path) -> None:
 def test_a_long_table_goes_on_in_further_sheets(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, count: int, sizes: list[int]
 ) -> None:
-    monkeypatch.setattr(workbook, "SHEET_ROWS_MAX", 4)
+    monkeypatch.setattr(sheet_parts, "SHEET_ROWS_MAX", 4)
     book = written(tmp_path / "a.xlsx", range(count))
     assert book.sheetnames == ["Entries", "Entries 2", "Entries 3"][: len(sizes)]
     assert [cell.value for sheet in book for cell in sheet["A"][1:]] == list(range(count))

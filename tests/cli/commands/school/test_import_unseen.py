@@ -88,8 +88,8 @@ def test_one_option_leaves_out_forty_daily_columns_and_is_remembered(school: Com
     days = ",".join(f"{day % 28 + 1} {('Sep', 'Oct')[day // 28]}" for day in range(40))
     text = f"No.,Name,{days},History,Note\n1,Yarrow Bea,{'7,' * 40}81,late\n2,Thorne Pip,{'6,' * 40}64,\n"
     line = line_in(take(school, text, "--yes", EXACT, T1, code=4))
-    assert line.endswith(" --set ignore=A,C-AP,AR") and values(school) == []
-    output = take(school, text, "--yes", EXACT, T1, "--set=ignore=A,C-AP,AR", code=4)
+    assert line.endswith(" --set ignore=C-AP,AR") and values(school) == []
+    output = take(school, text, "--yes", EXACT, T1, "--set=ignore=C-AP,AR", code=4)
     assert "“late” in 1 row; empty in 1 row" in output and values(school) == []
     paste(school, line_in(output).replace("=ROWS", "=yes"))
     take(school, text, "--yes", T2)

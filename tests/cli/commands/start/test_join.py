@@ -123,7 +123,8 @@ def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes)
     [added] = founder.ask("workspace", "colleagues")["colleagues"]
     assert (added["key"], added["is_feed"]) == (made["key"], True)
     fields = dict(pair.split("=") for pair in MARK_FIELDS) | {"school_year": "2026/2027"}
-    marks.write_text(json.dumps({"pupil": "7a-01", "kind": "subject_result", "fields": fields}))
+    line = {"pupil": "7a-01", "name": "Сказкина Алёна", "kind": "subject_result", "fields": fields}
+    marks.write_text(json.dumps(line))
     assert feed.ask("import", marks, "--source", "marks", "--unattended")["recorded"] == 1
 
 

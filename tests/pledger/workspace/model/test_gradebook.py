@@ -183,22 +183,29 @@ def test_a_mark_counts_in_the_class_of_its_term() -> None:
 
 
 @pytest.mark.parametrize(
-    ("day", "is_after_marks", "class_name"),
+    ("day", "class_name"),
     [
-        ("2026-11-05", True, "7б"),
-        ("2026-11-20", True, "7а"),
-        ("2026-11-20", False, "7б"),
-        ("2026-12-17", False, "7б"),
-        ("2026-12-18", False, "7а"),
-        ("2027-01-04", False, "7а"),
+        ("2026-11-05", "7б"),
+        ("2026-11-20", "7б"),
+        ("2026-12-17", "7б"),
+        ("2026-12-18", "7а"),
+        ("2027-01-04", "7а"),
     ],
 )
-def test_a_term_has_one_class(day: str, is_after_marks: bool, class_name: str) -> None:
-    """A move before the term always counts, a move at its end never, and others before the first mark."""
+@pytest.mark.parametrize("subjects", ["", "art"])
+def test_a_term_has_the_class_of_its_closing_day_whatever_the_marks(
+    day: str, class_name: str, subjects: str
+) -> None:
     moved = pupil("anna", {"school": "school-1", "class": "7б", "since": day})
-    book = Gradebook(pupils=[moved], marks=[], year=YEAR, is_after_marks=lambda *_: is_after_marks)
+    book = Gradebook(pupils=[moved], marks=given(marks("anna", subjects, "q2")), year=YEAR)
     stay = book.stay_in(moved, "q2")
     assert stay and stay.school_class.name == class_name
+
+
+def test_a_subject_that_begins_in_a_later_term_is_not_missing_before() -> None:
+    known = marks("anna", "art", "q1") + marks("anna", "physics", "q2")
+    missing = [dict(class_marks([pupil("anna")], known, term).missing) for term in ("q1", "q2", "q3")]
+    assert missing == [{}, {"art": 1}, {"art": 1, "physics": 1}]
 
 
 def test_a_pupil_s_move_adds_no_missing_marks_to_her_new_class() -> None:
@@ -253,17 +260,14 @@ def tables_of(book: Gradebook) -> list[object]:
     return [book.classes, book.subjects, book.term_ends(), *tables]
 
 
-@hypothesis.given(SOME_MARKS, SOME_MARKS, st.integers(0, 5), st.booleans(), st.sampled_from([4, 5]))
+@hypothesis.given(SOME_MARKS, SOME_MARKS, st.integers(0, 5), st.sampled_from([4, 5]))
 def test_a_book_that_takes_over_from_an_earlier_one_shows_what_a_new_book_shows(
-    first: list[GivenMark], added: list[GivenMark], withdrawn: int, is_move_late: bool, pupils: int
+    first: list[GivenMark], added: list[GivenMark], withdrawn: int, pupils: int
 ) -> None:
     earlier = Gradebook(pupils=SCHOOL, marks=first, year=YEAR)
     tables_of(earlier)
     later = [*dict.fromkeys(first[withdrawn:] + added[:1])]
-    new, reusing = (
-        Gradebook(pupils=SCHOOL[:pupils], marks=later, year=YEAR, is_after_marks=lambda *_: is_move_late)
-        for _ in range(2)
-    )
+    new, reusing = (Gradebook(pupils=SCHOOL[:pupils], marks=later, year=YEAR) for _ in range(2))
     reusing.take_over(earlier)
     assert tables_of(reusing) == tables_of(new)
 

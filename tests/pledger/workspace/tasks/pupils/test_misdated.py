@@ -37,8 +37,6 @@ def test_no_command_signs_this_years_class_for_an_earlier_year(clerk: Clerk) -> 
     notice = ("--notice", "model", "--shown-on", "2026-09-01")
     earlier = ("append", "enrolment", "--pupil", "7a-01", "stage=basic", "entry_type=new", "date=2025-09-01")
     for words in (
-        ("import", str(clerk.file("class.csv", roster)), *NOTICE, "--yes"),
-        ("enrol", "p9", "Ёлкина Вера", "--class", "11А", "--since", "2026-08-31", "--how", "new", *notice),
         ("correct", live_records(clerk, "enrolment")[0].hash.hex(), "date=2021-09-01", "--yes"),
         (*earlier, "class_level=7"),
     ):
@@ -46,6 +44,10 @@ def test_no_command_signs_this_years_class_for_an_earlier_year(clerk: Clerk) -> 
     assert ADVICE in move_up(clerk, "7а", "7б", "2021-09-01").value["refused"][0]["text"]
     assert enrolments(clerk) == before
     clerk.type(*earlier, "class_level=6")
+    clerk.type("import", clerk.file("class.csv", roster), *NOTICE, "--yes")
+    clerk.type("enrol", "p9", "Ежов Пётр", "--class", "11А", "--since", "2026-08-31", "--how", "new", *notice)
+    newcomers = (clerk.register().pupils[local_id].enrolment for local_id in ("11a-01", "p9"))
+    assert [enrolment.day for enrolment in newcomers] == ["2026-09-01"] * 2
     assert not misdated(clerk, now().date())
 
 
