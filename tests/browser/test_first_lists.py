@@ -15,10 +15,10 @@ from tests.support.staff_workspace import PASSPHRASE
 pytestmark = pytest.mark.slow
 
 LISTS = REPOSITORY / "tests" / "vectors" / "first_day"
-ACTIONS_MAX = 8
+ACTIONS_MAX = 9
 NEXT = "main .main"
 ACCEPT = "[value=accept]"
-UPDATE = ".actions [value=answer]"
+UPDATE = ".question .main"
 SIGN = "[value=sign]"
 MARKS = ("#kind [value=subject_result]", ACCEPT, "#scale [value=ru5]")
 ACTIONS = {
@@ -27,6 +27,7 @@ ACTIONS = {
         ACCEPT,
         "#date",
         "#entry_type [value=next_year]",
+        UPDATE,
         "[name=is_model]",
         "#shown_on",
         UPDATE,
@@ -36,7 +37,7 @@ ACTIONS = {
     "years": (NEXT, *MARKS, "#term [value=year]", UPDATE, SIGN),
     "awards": (NEXT, "#kind [value=contest_award]", ACCEPT, SIGN),
 }
-"""All that she clicks, chooses or types. She accepts before she fills in the form: the longer way."""
+"""All that she clicks, chooses or types."""
 LEVELS = {"школьный": "school", "муниципальный": "municipal", "региональный": "regional"}
 FIELDS = {
     "notice": ("shown_on",),
@@ -77,7 +78,7 @@ def true_records() -> list[tuple[object, ...]]:
     return records
 
 
-def test_each_list_takes_at_most_eight_actions(tmp_path: Path, nodes: Nodes) -> None:
+def test_each_list_takes_at_most_nine_actions(tmp_path: Path, nodes: Nodes) -> None:
     user = NewUser(tmp_path / "home", environment={"PLEDGER_PASSPHRASE": PASSPHRASE})
     user.init("--lang", "ru", "--school-title", "Школа № 7")
     user.serve(nodes)

@@ -55,7 +55,8 @@ def test_the_import_page_suggests_for_the_chosen_kind_and_colours_its_question(
     for kind, meaning in (("contest_award", "Subject or event"), ("subject_result", "Subject")):
         window.go(browser.one(f"#kind [value={kind}]").click)
         assert browser.one("thead th:nth-child(4) > small").text == f"suggested: {meaning}"
-        assert browser.run("return document.activeElement.id") == "kind"
+        assert browser.run("return document.activeElement.innerText") == "The columns"
+        window.unfold("All answers and settings")
     window.click("Accept the suggestions")
     assert browser.run("return [...document.querySelectorAll('td.ask')].map((cell) => cell.innerText)") == [
         "7"
@@ -70,10 +71,11 @@ def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
     window.fill("kind", "Итоговые отметки, как в табеле")
     window.go(lambda: browser.keys("TAB"))
+    window.press("Принять предложенное")
     for name, word in (("school_year", "2024/2025"), ("term", "1 четверть"), ("scale", "отметки от 2 до 5")):
         browser.reach(name=name)
         browser.driver.switch_to.active_element.send_keys(word)
-    window.press("Принять предложенное")
+    window.press("Дальше")
     assert "✗ 7" in browser.text
     window.press("Подписать 1 отметку")
     assert "В реестр внесена 1 запись." in browser.text
@@ -100,28 +102,29 @@ def test_without_script_the_next_file_takes_four_clicks_and_the_same_again_adds_
     window.unlock()
     window.choose_file("marks.csv", MARKS.format("Алгебра", 4))
     answer(browser, "subject_result")
+    window.click("Next")
     window.click("Accept the suggestions")
     answer(browser, "q1", "2024/2025", "ru5")
-    window.click("Update the preview")
+    window.click("Next")
     window.click("Sign 2 marks")
 
     window.choose_file("marks-2.csv", MARKS.format("История", 3))
     answer(browser, "q2", "2024/2025")
-    window.click("Update the preview")
+    window.click("Next")
     window.click("Sign 2 marks")
     assert "2 records are now in the ledger." in browser.text
 
     window.choose_file("marks-2.csv", MARKS.format("История", 3))
     answer(browser, "q2", "2024/2025")
-    window.click("Update the preview")
+    window.click("Next")
     assert "Everything in this file is recorded already." in browser.text
     assert len(clerk.entries()) == 3
 
 
 def answer(browser: Browser, *values: str) -> None:
-    """Choose values in the form about a file."""
+    """Choose values in the open question about a file."""
     for value in values:
-        browser.one(f"#form option[value='{value}']").click()
+        browser.one(f".question option[value='{value}']").click()
 
 
 def test_a_killed_office_loses_nothing_and_doubles_nothing(clerk: Clerk, tmp_path: Path) -> None:
@@ -165,8 +168,10 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
     assert judged(browser) == {}
     window.go(lambda: answer(browser, "subject_result"))
-    answer(browser, "q1", "2024/2025", "ru5")
     window.click("Принять предложенное")
+    assert judged(browser) == {}
+    answer(browser, "q1", "2024/2025", "ru5")
+    window.click("Дальше")
     assert judged(browser) == {}
 
 

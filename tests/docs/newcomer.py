@@ -29,9 +29,7 @@ class Newcomer:
         plain = {
             "Name of the agency that runs the node": agency,
             "Name of the organisation": school,
-            "Since when has the pupil attended this class in this school year? (YYYY-MM-DD)": str(
-                now().date()
-            ),
+            "When did the pupil join? (YYYY-MM-DD)": str(now().date()),
             "Enrolled since when? (YYYY-MM-DD)": str(now().date()),
             "Backup folder": "~",
             "Number of your choice": "1",

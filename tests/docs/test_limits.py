@@ -33,7 +33,7 @@ LIMITS = {
     "nested tags in XLSX and ODS": limits.XML_DEPTH_MAX,
     "nested tags in a web page": limits.HTML_DEPTH_MAX,
     "memory for reading the file, except on macOS": reader.MEMORY_BYTES_MAX,
-    "seconds for reading the file": reader.TIME_S_MAX,
+    "seconds of processor time for reading the file": reader.TIME_S_MAX,
     "size of the input": cells.FILE_BYTES_MAX,
     "lines": cells.ROWS_MAX,
     "size of a line": json_lines.LINE_BYTES_MAX,

@@ -84,17 +84,18 @@ def test_the_nightly_lines_of_a_feed_sign_marks(tmp_path: Path) -> None:
             assert done.exit_code == 0 and WARNING not in done.output, done.output
 
         term = {"school_year": "2026/2027", "term": "t1", "scale": "gcse", "result_type": "term"}
+        [name] = (pupil["name"] for pupil in people.ask("pupils")["pupils"] if pupil["local_id"] == "p1")
         book = openpyxl.Workbook()
-        book.worksheets[0].append(["local_id", *term, "subject_title", "value"])
-        book.worksheets[0].append(["p1", *term.values(), "French", "5"])
+        book.worksheets[0].append(["local_id", "name", *term, "subject_title", "value"])
+        book.worksheets[0].append(["p1", name, *term.values(), "French", "5"])
         book.save("marks.xlsx")
         run("import marks.xlsx --dry-run --save-reading marks.json --set kind=subject_result")
         run(FOLDER_FEED)
 
         fields = term | {"subject_title": "Biology", "value": "6"}
-        run(PSQL_FEED, json.dumps({"pupil": "p1", "kind": "subject_result", "fields": fields}))
+        run(PSQL_FEED, json.dumps({"pupil": "p1", "name": name, "kind": "subject_result", "fields": fields}))
 
-        table = "local_id,term,scale,result_type,value\np1,t1,gcse,term,8\n"
+        table = f'local_id,name,term,scale,result_type,value\np1,"{name}",t1,gcse,term,8\n'
         settings = "--set kind=subject_result --set subject_title=Mathematics --set school_year=2026/2027"
         run(f"import - --dry-run --save-reading maths-10.json {settings}", table)
         run(MOODLE_FEED, table)

@@ -91,8 +91,6 @@ class Child:
         """All marks that teachers have given, also those that must not be recorded."""
         self.ended_in = dict[int, int]()
         """The year of study at the end of each term that the child ended at school."""
-        self.marked_in = dict[int, int]()
-        """The year of study in which each term's first mark was signed. The term stays in that class."""
         self.level = 9
         self.time = 0
         self.day = date(2025, 9, 1)
@@ -141,8 +139,6 @@ class Child:
             is_signed = any(fact in stay.marks for stay in self.stays)
             if not (is_signed or self.stays[-1].refuses(fact[0]) or self._was_refused(fact[0])):
                 self.stays[-1].marks[fact] = value
-                if fact[0] == self.time:
-                    self.marked_in.setdefault(self.time, self.level)
 
     def correct(self) -> None:
         """Correct the first mark of each stay, in one file."""
@@ -198,7 +194,7 @@ class Child:
         """Return the marks, and "–" for each missing mark."""
         card = {fact: value for stay in self.stays for fact, value in stay.shown().items()}
         for time, level in self.ended_in.items():
-            for subject in SUBJECTS[self.marked_in.get(time, level)]:
+            for subject in SUBJECTS[level]:
                 is_signed = any((time, subject) in stay.marks for stay in self.stays)
                 if not (is_signed or self.stays[-1].is_declined or self._was_refused(time)):
                     card[time, subject] = "–"

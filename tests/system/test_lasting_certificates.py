@@ -212,7 +212,12 @@ def test_a_backup_has_the_naming_keys_of_colleagues(institute: Institute, tmp_pa
 def test_a_feed_gives_its_naming_key_and_gets_none(institute: Institute) -> None:
     clerk = institute.clerk
     feed = joined(clerk, "feed", "feed")
-    line = {"pupil": "ana", "kind": "diploma", "fields": {"title": "Brazing", "date": str(FIRST_DAY)}}
+    line = {
+        "pupil": "ana",
+        "name": ANA,
+        "kind": "diploma",
+        "fields": {"title": "Brazing", "date": str(FIRST_DAY)},
+    }
     night = ("import", feed.file("night.jsonl", json.dumps(line)), "--source", "journal", "--unattended")
     feed.type(*night)
     meet(clerk, feed)

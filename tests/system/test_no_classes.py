@@ -12,7 +12,8 @@ from cli.office.web.responses import FIELD
 from pledger import Fact, Newcomer, Notice, Rejected, Workspace
 from tests.support import office_imports
 from tests.support.agencies import Nodes
-from tests.support.federation import MAYA, found_federation, words_of_schools
+from tests.support.federation import KINDS, LAWS, MAYA, found_federation, words_of_schools
+from tests.support.institute import DIPLOMA, enrol_people, found_with
 from tests.support.new_users import NewUser
 from tests.support.office_client import OfficeClient
 from tests.support.office_walk import walk
@@ -115,7 +116,7 @@ def test_a_feed_gets_the_names_and_records_an_old_result(tmp_path: Path, nodes: 
     assert MAYA in feed.say(*colleagues[:2]) + feed.say("pupils")
     # An old row waits for the clerk, unless the rows of this year show that the source's date is not stuck.
     races = [OLD_RACE | {"date": day} for day in (OLD_RACE["date"], "2026-10-03", "2026-10-04")]
-    lines = (json.dumps({"pupil": "m1", "kind": "race", "fields": race}) for race in races)
+    lines = (json.dumps({"pupil": "m1", "name": MAYA, "kind": "race", "fields": race}) for race in races)
     (tmp_path / "races.jsonl").write_text("\n".join(lines))
     said = feed.say("import", tmp_path / "races.jsonl", "--source", "timing", "--unattended")
     assert not words_of_schools(said + feed.say("pupils"))
@@ -133,3 +134,12 @@ def test_a_program_enrols_without_a_class_and_may_give_none(tmp_path: Path, node
     fields = {record.kind: record.fields for record in federation.portfolio("m1")}
     assert fields["race"] == OLD_RACE
     assert fields["enrolment"].keys() == {"org_id", "date"}
+
+
+def test_a_graduate_of_1995_is_enrolled_with_his_real_day(tmp_path: Path, nodes: Nodes) -> None:
+    user = found_with(tmp_path, nodes, KINDS.format(law=LAWS["en"]) + "\n" + DIPLOMA)
+    enrol_people(user, "Pupil number,Name,Date of admission", "g1,Omar Haddad,1991-09-02")
+    user.run("append", "diploma", "--pupil", "g1", "title=Pipe welding", "date=1995-06-15")
+    records = json.loads(user.say("portfolio", "g1", "--json"))["records"]
+    days = {record["kind"]: record["fields"].get("date") for record in records}
+    assert (days["enrolment"], days["diploma"]) == ("1991-09-02", "1995-06-15")

@@ -3,7 +3,7 @@
 The form that adds a pupil has the columns of a class list, and the same checks.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -20,12 +20,14 @@ from cli.office.pages.records import other_pupils, signing_texts
 from cli.office.pages.signing import SigningTexts, propose, propose_corrections, propose_draft, refusal_text
 from cli.office.parts.backup_folder import question_before_enrolment
 from cli.office.web.errors import problem_line, refuse
-from cli.office.web.render import day, word
+from cli.office.web.render import day, term_name, word
 from cli.office.web.responses import Answer, GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
+from cli.wording.results import earlier_admission_texts
 from ledger.records.state import Use
-from pledger.drafts.cells import clean
+from pledger.drafts.cells import cell_fault, clean
+from pledger.drafts.kinds import MARKS
 from pledger.drafts.names import is_called, loose, name_list
 from pledger.drafts.rows import SECOND_NUMBER, YES, Row
 from pledger.errors import Usage
@@ -45,6 +47,7 @@ from pledger.workspace.store.local.new_year import Step
 from pledger.workspace.store.register import PupilNames, Register
 from pledger.workspace.sync.session import Session
 from pledger.workspace.tasks.pupils.class_moves import (
+    marks_going_along,
     move_pupil,
     plan_move,
     warnings_about_move,
@@ -104,7 +107,9 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     if plan.problems:
         return refuse(*map(problem_line, plan.problems))
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan)
-    return propose(office, session, shown, plan.records, sign, rows=[*_rows_to_confirm(office, child, level)])
+    rows = [*_rows_to_confirm(office, child, level)]
+    notes = earlier_admission_texts(enrolment)
+    return propose(office, session, shown, plan.records, sign, rows=rows, notes=notes)
 
 
 def _rows_to_confirm(office: Office, child: ListedChild, level: str) -> Iterator[tuple[str, str, str]]:
@@ -265,14 +270,17 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
 
 
 def _with_typed_details(register: Register, pupil: Pupil, request: PageRequest) -> Pupil:
-    """Return a copy of a pupil with the form's names and numbers; raise `Usage` for an invalid number."""
+    """Return a copy of a pupil with the form's names and numbers; raise `Usage` if one is invalid."""
     local_id = clean(request.text("local_id")) if register.may_get_number(pupil) else ""
     if local_id and (fault := own_number_fault(register, pupil, local_id)):
         raise Usage(fault)
     number = clean(request.text(SECOND_NUMBER)) if SECOND_NUMBER in request.fields else pupil.second_number
     if fault := second_number_fault(by_number(register.pupils.values()), pupil, number):
         raise Usage(fault)
-    changed = pupil.with_second_number(number).renamed(clean(request.text("name")))
+    name = clean(request.text("name"))
+    if fault := cell_fault(name):
+        raise Usage(fault)
+    changed = pupil.with_second_number(number).renamed(name)
     kept = tuple(name for name in changed.former_names if name not in request.texts("forget"))
     return replace(changed.with_detail("own_number", local_id) if local_id else changed, former_names=kept)
 
@@ -321,10 +329,7 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
     plan = plan_move(session, move)
     if plan.problems:
         if step.day > office.today.isoformat():
-            early = say(
-                "That date is in the future. To prepare a move in advance, use “The new school year”."
-            )
-            return refuse(early)
+            return refuse(say("That date is in the future. Sign the move on or after {day}.", day(step.day)))
         if all(problem.code == "record.identity" for problem in plan.problems):
             return refuse(
                 say(
@@ -333,7 +338,10 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
                 ),
             )
         return refuse(*map(refusal_text, plan.problems))
-    rows = [(current.name, class_text(pupil.class_name, pupil.level), class_text(class_name, step.level))]
+    rows = [
+        (current.name, class_text(pupil.class_name, pupil.level), class_text(class_name, step.level)),
+        (say("First day in the new class"), "", day(step.day)),
+    ]
     named = PupilNames(classes={pupil.pseudonym: class_name})
     details = _detail_rows(current, pupil)
 
@@ -346,4 +354,18 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
         return result
 
     notes = warnings_about_move(current, move)
+    if office.view().may_read(MARKS) and office.offers("terms"):
+        notes.append(_marks_text(marks_going_along(session, current, move), class_name))
     return propose(office, session, shown, plan.records, sign, rows=[*rows, *details], notes=notes)
+
+
+def _marks_text(going_along: Mapping[str, Sequence[str]], class_name: str) -> str:
+    """Say which of a pupil's marks a move takes to the new class."""
+    if not going_along:
+        return say("None of the pupil's marks so far go along to {name}.", class_name)
+    terms = (f"{', '.join(subjects)} ({term_name(term)})" for term, subjects in going_along.items())
+    return say(
+        "These marks go along to {name}, because the pupil ends their term there: {marks}.",
+        name=class_name,
+        marks="; ".join(terms),
+    )

@@ -225,7 +225,9 @@ def _propose_steps(
     office: Office, session: Session, shown: SigningTexts, year: YearDraft, *, are_leaving: bool
 ) -> Answer:
     """Show for signing the new school year's records that are due, for leavers or for pupils who stay."""
-    pairs = _due_steps(office, session, year, are_leaving=are_leaving)
+    due = _due_steps(office, session, year, are_leaving=are_leaving)
+    spelled = session.register.spellings(step.class_name for _, step in due if step.class_name)
+    pairs = [(pupil, step._replace(class_name=spelled.get(step.class_name, ""))) for pupil, step in due]
     drafts, faults = _draft_steps(session, year, pairs)
     if faults:
         return refuse(*faults)

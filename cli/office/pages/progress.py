@@ -1,6 +1,7 @@
 """Shows the progress of a background job, and then its result."""
 
 from dataclasses import replace
+from http import HTTPStatus
 
 from cli.office.web.jobs import Worker
 from cli.office.web.responses import Answer, BackToForm, GoTo, Page, PageRequest, page
@@ -21,7 +22,8 @@ def page_of(worker: Worker, number: str) -> Answer:
         return page("work.html", work=work)
     answer = work.result.result()
     if isinstance(answer, BackToForm):
-        return replace(answer, remarks=work.remarks)
+        repeated = work.failures if answer.status == HTTPStatus.SERVICE_UNAVAILABLE else ()
+        return replace(answer, remarks=[remark for remark in work.remarks if remark not in repeated])
     if isinstance(answer, Page):
         return Page(template=answer.template, values={"remarks": work.remarks, **answer.values})
     return answer

@@ -37,6 +37,8 @@ class Work:
     total: int = 0
     remarks: list[str] = field(default_factory=list)
     """Messages for the user from the running work."""
+    failures: set[str] = field(default_factory=set)
+    """Those of the ``remarks`` that only say that a request to the node has failed."""
     cancel: CancelSwitch = field(default_factory=CancelSwitch)
     """Lets another thread cancel the requests to nodes."""
     result: Future[Answer] = field(default_factory=Future)
@@ -53,6 +55,7 @@ class Work:
     def tell(self, *news: News) -> None:
         """Add messages that the job's result page will show."""
         self.remarks += [news_line(item) for item in news if item.code not in _ON_EVERY_PAGE]
+        self.failures.update(news_line(item) for item in news if item.code == "node.not_asked")
 
     @contextlib.contextmanager
     def progress(self) -> Iterator[Progress]:

@@ -52,6 +52,11 @@ class ErrorMessage:
     is_damage: bool = False
     """Whether the workspace is damaged, so that the page offers to restore a backup."""
 
+    @property
+    def line(self) -> str:
+        """The text and the advice as sentences."""
+        return f"{self.text[:1].upper()}{self.text[1:].removesuffix('.')}. {self.todo}".strip()
+
 
 class FilledForm(NamedTuple):
     """A form as the user has sent it, without passphrases and without the content of files."""

@@ -66,7 +66,6 @@ _KINDERGARTEN = {
     "{count} pupil is enrolled.": Sentence(
         "{count} child is enrolled.", plural="{count} children are enrolled."
     ),
-    "First day in class in this school year": Sentence("First day in the group in this school year"),
     "By class": Sentence("By group"),
 }
 WORDING: Mapping[Sort, Mapping[str, Sentence]] = {

@@ -172,18 +172,18 @@ def test_a_leaver_with_marks_gets_a_card_and_further_marks(computer: Computer, o
         assert (ALENA in office.press("Type marks", subject="Физика", term=term)) == is_listed
 
 
-def test_a_move_takes_no_marks_along_and_both_classes_say_so(
+def test_a_move_takes_the_term_s_marks_along_and_both_classes_say_so(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """The pupil without a mark of the term goes to the new class."""
+    """One of the two pupils has a mark of the term, which makes no difference."""
     for local_id in ("7a-01", "7a-02"):
         move_up(computer, "", "7б", "2026-11-20", local_id=local_id, offline=True)
-    assert f"{TIHON} changed class during this term" in open_class(office)
-    assert row(office, ALENA) == " 4 waiting in 7б since 20 Nov 2026"
-    assert office.follow("Report cards for the class").count("\nClass 7а\n") == 2
-    assert f"{ALENA} changed class during this term" in open_class(office, "7б")
-    assert f"\n{TIHON}\n" in office.text
-    assert "Class 7б" in office.follow("Report cards for the class") and "1 report card " in office.text
+    text = open_class(office)
+    assert all(f"{name} changed class during this term" in text for name in (ALENA, TIHON))
+    assert office.follow("Report cards for the class").count("\nClass 7а\n") == 1
+    open_class(office, "7б")
+    assert row(office, ALENA).startswith(" 4 waiting") and row(office, TIHON)
+    assert office.follow("Report cards for the class").count("\nClass 7б\n") == 2
 
 
 def test_a_mark_of_a_term_that_the_class_does_not_use_has_a_page(

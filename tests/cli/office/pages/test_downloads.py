@@ -3,19 +3,25 @@
 import io
 import re
 import shutil
+from datetime import date
 from pathlib import Path
 
 import openpyxl
 import pytest
 
+from pledger import Workspace
+from pledger.base import sheet_parts
 from pledger.i18n import Language
 from pledger.workspace.store.download_notes import read_downloads
-from tests.support.clerks import AS_MARKS, RESULTS, Clerk, colleague_of, exchange, live_records
+from pledger.workspace.tasks.exports.export import format_xlsx
+from tests.support.agencies import Nodes
+from tests.support.clerks import AS_MARKS, RESULTS, Clerk, colleague_of, exchange, live_records, sign_marks
 from tests.support.downloads import rows_of
 from tests.support.lying_node import lying_node
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import open_class, open_pupil
 from tests.support.pupil_changes import refile
+from tests.support.staff_workspace import PASSPHRASE
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("two_marks")]
 
@@ -66,6 +72,48 @@ def test_a_download_brings_no_withdrawn_record_back(clerk: Clerk) -> None:
     printed = colleague.type("import", path, *AS_MARKS, "--yes", "--offline", code=2).output
     assert "was downloaded from pledger" in printed
     assert colleague.entries() == []
+
+
+def test_a_mark_of_a_pupil_who_has_moved_is_in_one_class_s_download(clerk: Clerk) -> None:
+    sign_marks(clerk, "Физика", 3, 2)
+    Workspace(clerk.home, passphrase=PASSPHRASE).move("7a-01", to_class="7б", since=date(2026, 10, 12))
+    found = {}
+    for name in ("7а", "7б"):
+        clerk.type(
+            "portfolio", "--class", name, "--only", "marks", "-o", path := clerk.folder / f"{name}.csv"
+        )
+        found[name] = sorted((row["name"], row["value"]) for row in rows_of(path.read_bytes()))
+    assert found == {"7а": [(TIHON, "2"), (TIHON, "4")], "7б": [(ALENA, "3"), (ALENA, "5")]}
+    with unlocked_office(clerk.home) as office:
+        for name, marks in {"7а": {TIHON: "2"}, "7б": {ALENA: "3"}}.items():
+            open_class(office, name)
+            assert marks_in(saved(office, "marks")) == marks
+
+
+def test_a_last_download_needs_a_word_that_the_node_is_gone(clerk: Clerk, nodes: Nodes) -> None:
+    nodes.served[0].stop()
+    words = ("portfolio", "--all", "--only", "marks", "-o", path := clerk.folder / "last.csv")
+    assert "--node-gone" in clerk.type(*words, code=5).output and not path.exists()
+    assert "may contain records that were erased" in clerk.type(*words, "--node-gone").output
+    assert marks_in(path.read_bytes()) == {ALENA: "5", TIHON: "4"}
+    with unlocked_office(clerk.home) as office:
+        office.get("signed")
+        assert "press “Downloaded files”" in office.press("marks") and "failed" not in office.text
+        office.get("downloads")
+        office.press("Make a last download", node_gone="yes")
+        assert openpyxl.load_workbook(io.BytesIO(office.saved))["Marks"].max_row == 3
+
+
+def test_a_table_that_is_too_long_for_a_sheet_goes_on_in_the_next(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sheet_parts, "SHEET_ROWS_MAX", 3)
+    book = openpyxl.load_workbook(
+        io.BytesIO(format_xlsx({"marks": [["Name"], *([name] for name in "abcde")]}))
+    )
+    assert {sheet.title: "".join(name for (name,) in sheet.values) for sheet in book} == {
+        "Marks": "Nameab",
+        "Marks 2": "Namecd",
+        "Marks 3": "Namee",
+    }
 
 
 def test_the_command_names_the_classes_for_an_unknown_class(clerk: Clerk) -> None:

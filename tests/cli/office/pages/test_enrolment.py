@@ -1,8 +1,10 @@
 """A pupil is enrolled by a form, which is checked like a class list."""
 
+from datetime import date
+
 import pytest
 
-from tests.support.clerks import ROSTER, Clerk, Computer, live_records
+from tests.support.clerks import ROSTER, Clerk, Computer, live_records, sign_marks
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import ALENA, TIHON, award, fill_in, open_class, open_pupil
 
@@ -102,6 +104,28 @@ def test_a_change_of_class_is_signed_on_the_given_day_and_is_no_move_up(
     office.press("Sign")
     [record] = computer.entries()[-1].records
     assert (record.fields["date"], record.fields["entry_type"]) == ("2026-12-07", "other")
+
+
+@pytest.mark.parametrize(
+    ("day", "text"),
+    [
+        (
+            "2026-10-12",
+            "These marks go along to 7б, because the pupil ends their term there: Алгебра (quarter 1).",
+        ),
+        ("2026-11-09", "None of the pupil's marks so far go along to 7б."),
+        ("2027-01-05", "Sign the move on or after 5 Jan 2027."),
+    ],
+)
+def test_the_check_page_of_a_move_has_its_day_and_the_marks_that_go_along(
+    clerk: Clerk, day: str, text: str
+) -> None:
+    sign_marks(clerk, "Алгебра", 5)
+    with unlocked_office(clerk.home) as office:
+        open_pupil(office, "Сказкина Алёна")
+        office.follow("Change class, name or number")
+        assert text in office.press("Change", to="7б", date=day)
+        assert f"{date.fromisoformat(day):%-d %b %Y}" in office.text
 
 
 def test_nobody_is_enrolled_without_a_notice(computer: Computer, office: OfficeClient) -> None:
