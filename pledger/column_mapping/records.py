@@ -83,6 +83,7 @@ _FAULTS: Mapping[str, str] = {
 _ROUNDED = Sentence("the number in this cell is not the one that it shows: type the number that is meant")
 _NO_MARK = Sentence("no mark")
 _DASHES = "-–—"
+_NAME_PARTS = ("surname", "first_name")
 _DIGIT = re.compile("[0-9]")
 _PLACE_NUMBER = re.compile(r"[0-9]{1,4}(?:[-–][0-9]{1,4})?|[IVX]{1,4}")
 
@@ -639,7 +640,8 @@ class _RecordMaker:
         """Return a child's name. Ask about a missing part, and an implausible middle name such as "n/a"."""
         name = self._mapping.name_in(self._grid, row)
         known = self._school.pupils.by_id.get(self._number_in(row))
-        is_partial = any(not self._cell(row, part) for part in self._filled_name_parts)
+        parts = self._filled_name_parts if " " in name or "name" in self._columns else _NAME_PARTS
+        is_partial = any(not self._cell(row, part) for part in parts)
         if name and is_partial and not (known and known.name == name):
             self._is_held |= self._is_open(Question(ONE_NAME, self._grid.about_row(row), name), LEFT_OUT, "")
         middle = self._cell(row, "patronymic")
@@ -654,7 +656,7 @@ class _RecordMaker:
     def _filled_name_parts(self) -> list[str]:
         """Of surname and first name, those that have a column which is not empty."""
         rows = self._grid.rows
-        return [part for part in ("surname", "first_name") if any(self._cell(row, part) for row in rows)]
+        return [part for part in _NAME_PARTS if any(self._cell(row, part) for row in rows)]
 
     def _days(self, row: int, possible: str) -> dict[str, str] | None:
         """Return the days present, excused and unexcused; None if they do not add up.

@@ -64,6 +64,7 @@ def test_an_ordinary_list_needs_no_answer(file: str, form: str, count: int) -> N
         ("keep-target", f"{MARKS} ignore-columns=D", "rows Target"),
         ("keep-comment", f"{MARKS} ignore-columns=D", "rows did not sit"),
         ("blank-first-name", CLASS, "one-name Nettlefold"),
+        ("ID,Surname,Forename,Class\n4101,,Ada,9B\n4102,,Tom,9B\n", CLASS, "one-name Ada"),
         ("fractions-of-one", MARKS, "out-of Mathematics"),
         ("name-once", MARKS, "repeat Name"),
         ("Name,Class,Parent\nAda Quill,9B,no\nTom Reed,9B,yes\n", CLASS, "ignore-columns C (Parent)"),
@@ -109,6 +110,12 @@ def test_a_bare_header_gives_the_pupils_numbers_unless_it_counts_the_rows(
     first, second = numbers.split()
     reading = read(f"Номер;ФИО;Класс\n{first};Котова Ия;9б\n{second};Ершов Лев;9б\n", CLASS)
     assert not asked(reading) and [number for (number,) in values(reading, "local_id")] == taken
+
+
+@pytest.mark.parametrize("written", ["9", "9.0", "Year 9", "Y9", "9 класс"])
+def test_a_year_of_study_is_read_as_schools_write_it(written: str) -> None:
+    reading = read(f"Name,Class,Year\nAda Quill,Oak,{written}\n", CLASS.replace("class_level=9", ""))
+    assert values(reading, "class_level") == [("9",)]
 
 
 def test_the_day_of_admission_is_not_the_day_of_an_award() -> None:

@@ -103,7 +103,7 @@ def test_a_script_names_the_encoding_as_the_message_advises(new_computer: Comput
     [option] = [param for param in pledger.commands["import"].params if param.name == "encoding"]
     assert option.type.choices == ENCODINGS
     words = ("import", "--yes", roster(new_computer, "windows-1251"), *NOTICE, "--offline")
-    assert "--encoding windows-1251" in " ".join(new_computer.type(*words, code=2).stderr.split())
+    assert "may be windows-1251" in " ".join(new_computer.type(*words, code=2).stderr.split())
     assert not new_computer.entries()
     assert new_computer.ask(*words, "--encoding", "windows-1251")["enrolled"] == 3
     assert new_computer.register().pupils["7a-02"].name == "НЕБЫВАЛОВ ТИХОН"

@@ -124,6 +124,8 @@ class ListedChild:
     """The pupil to enrol, or the pupil in the class register."""
     text: str = ""
     """A question that only a person can answer, or an error."""
+    field: str = "name"
+    """The field that an error is about."""
     is_chosen: bool = False
     """Whether the child will be enrolled."""
     is_open: bool = False
@@ -383,7 +385,7 @@ def _drafts(
     )
     for child in children:
         if child.state == "wrong" and child.text:
-            problems.append(child.row.problem("name", child.text, "pupil.invalid"))
+            problems.append(child.row.problem(child.field, child.text, "pupil.invalid"))
         elif child.state == "wrong":
             problems += (child.row.problem(name, text) for name, text in child.row.faults.items())
     for child in chosen:
@@ -555,7 +557,7 @@ class _ChildFinder:
                 pupil.second_number,
             )
         if fault:
-            return ListedChild(row=child.row, state="wrong", pupil=pupil, text=fault)
+            return ListedChild(row=child.row, state="wrong", pupil=pupil, text=fault, field=SECOND_NUMBER)
         has_namesake = any(other.class_name in ("", pupil.class_name) for other in self._namesakes.of(pupil))
         if child.state == "here" and pupil.local_id in self._found_by_name and has_namesake:
             return replace(
@@ -612,7 +614,8 @@ class _ChildFinder:
 
     def _new_child(self, row: Row, name: str, local_id: str) -> ListedChild:
         """Build the list entry for a child whom the class register lacks; ask about a namesake."""
-        fault = cell_fault(name) or (cell_fault(local_id) or self._id_fault(local_id) if local_id else "")
+        id_fault = local_id and (cell_fault(local_id) or self._id_fault(local_id))
+        fault = id_fault or cell_fault(name)
         local_id = local_id or self._next_id(row.cells["class"])
         if local_id in self._seen:
             fault = say("this pupil is in the list twice: keep one row for each pupil")
@@ -621,7 +624,8 @@ class _ChildFinder:
                 "this looks like a number, not a name: are the columns of names and local ids swapped?"
             )
         if fault:
-            return ListedChild(row=row, state="wrong", pupil=_NOBODY, text=fault)
+            about = LOCAL_ID if fault == id_fault else "name"
+            return ListedChild(row=row, state="wrong", pupil=_NOBODY, text=fault, field=about)
         try:
             pupil = self._new_line(local_id, name)
         except Malformed as error:

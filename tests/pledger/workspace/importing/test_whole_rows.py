@@ -1,6 +1,7 @@
 """A row of a class list is signed whole or not at all, and every count comes from what is signed."""
 
 import json
+import re
 from dataclasses import replace
 from itertools import count
 
@@ -148,3 +149,12 @@ def test_a_new_name_has_no_invisible_character(clerk: Clerk, written: str, store
     clerk.type("enrol", "n2", f"{written} Ida", *TERMS, code=0 if stored else 4)
     names = [pupil.name for pupil in clerk.register().pupils.values() if pupil.local_id.startswith("n")]
     assert names == ([stored, "Lund Ida"] if stored else [])
+
+
+def test_a_spoilt_number_is_reported_at_its_own_cell(clerk: Clerk) -> None:
+    file = list_of(clerk, "4.101E+03,Lund,Mia,8б,8,new,2026-09-03")
+    assert re.findall(r"\b[A-G]2\b", clerk.type(*WORDS, file, code=4).stderr) == ["A2"]
+
+
+def test_a_class_list_without_pupils_has_nothing_to_record(clerk: Clerk) -> None:
+    assert "nothing to record" in clerk.type(*WORDS, list_of(clerk), code=3).output
