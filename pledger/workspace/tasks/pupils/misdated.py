@@ -11,6 +11,9 @@ from ledger.schema.record_types import ends_in, school_year, starts_in
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.history import History
 
+STAY_YEARS_MAX = 20
+"""Nobody has been moved up from year to year for longer than this."""
+
 
 def misdated_enrolments(
     pupils: Iterable[Pupil], history: History, today: date
@@ -42,8 +45,11 @@ def values_for_year(admitted_on: str, year: str) -> dict[str, str]:
 
     A pupil who was admitted during the summer holidays keeps her way of entry.
     """
-    how = {"entry_type": "next_year"} if admitted_on < f"{starts_in(year)}-06-01" else {}
-    return {"date": f"{starts_in(year)}-09-01", **how}
+    first_day = {"date": f"{starts_in(year)}-09-01"}
+    if admitted_on >= f"{starts_in(year)}-06-01":
+        return first_day
+    has_stayed = int(starts_in(year)) - int(admitted_on[:4]) <= STAY_YEARS_MAX
+    return first_day | {"entry_type": "next_year" if has_stayed else "other"}
 
 
 def _has_moved_on(pupil: Pupil, year: str) -> bool:

@@ -91,7 +91,7 @@ def test_a_day_of_admission_in_an_earlier_year_becomes_the_first_day_of_this_yea
     ids = {pseudonym: local_id for local_id, pseudonym in clerk.register().pseudonyms().items()}
     enrolments = {ids[one.pseudonym]: one.fields for one in clerk.records() if one.kind == "enrolment"}
     assert [(enrolments[f"n{n}"]["date"], enrolments[f"n{n}"]["entry_type"]) for n in range(5)] == [
-        ("2026-09-01", "next_year"),
+        ("2026-09-01", "other"),
         ("2026-09-01", "next_year"),
         ("2026-09-01", "transfer"),
         ("2026-09-14", "transfer"),
