@@ -32,8 +32,12 @@ class Country(NamedTuple):
     """The sample pupil's club, which the district registers beside her school."""
     pupil: str
     """Local id of the pupil whose family decides about its records."""
+    classmate: str
+    """Local id of a pupil with an award, whose slip the visitor can open."""
     contest: str
     """A contest that this pupil wins during the demonstration."""
+    prize: str
+    """The result of the awards that are recorded during the demonstration."""
     newcomer: str
     """The name of the pupil who is enrolled on one side of a fork."""
     spare_sample: str
@@ -72,7 +76,9 @@ RUSSIA = Country(
         [],
     ),
     pupil="7a-01",
+    classmate="7a-03",
     contest="Кенгуру",
+    prize="Победитель",
     newcomer="Развилкин Лев",
     spare_sample="sport.csv",
 )
@@ -106,7 +112,9 @@ ENGLAND = Country(
         [],
     ),
     pupil="10a-01",
+    classmate="10a-04",
     contest="Bebras",
+    prize="Gold",
     newcomer="Forkbeard Sven",
     spare_sample="french.csv",
 )

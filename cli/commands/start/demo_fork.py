@@ -121,7 +121,7 @@ def _record_award(run: DemoRun, agency: str, title: str) -> dict[str, Any]:
     """Let an agency's first clerk record an award of the last pupil in the class list; return the answer."""
     class_list = run.country.folder / f"{run.country.schools[agency].samples[0]}.csv"
     *_, pupil = csv.DictReader(class_list.read_text("utf-8").replace(";", ",").splitlines())
-    fields = f"title={shlex.quote(title)} level=school result=Gold date={now().date()}"
+    fields = f"title={shlex.quote(title)} level=school result={run.country.prize} date={now().date()}"
     return run.pledger(f"append contest_award {fields} --pupil {pupil['local_id']} --home {agency}-clerk")
 
 
