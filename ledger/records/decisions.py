@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 from hashlib import sha256
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from ledger import codec
 from ledger.records.portfolio import portfolio_records
 from ledger.records.portfolio_states import PortfolioStates
 from ledger.records.record import Record
-from ledger.records.requests import KEY_KIND, PAPER, PortfolioRecords, slip_of
+from ledger.records.requests import DISOWN, KEY_KIND, PAPER, PortfolioRecords, envelope_of, slip_of
 from ledger.records.rights import deciding_slips, has_full_rights, is_in_force, may_take_back
 from ledger.records.state import RecordState, Use
 from ledger.records.wishes import Erasure, answered_on, current_version, erasures, objected_records
@@ -28,6 +28,7 @@ Action = Literal["agree", "ask_again", "undo"]
 VERSION_BYTES = 16
 SETTLED = ("corrected", "matches", "withdrawn", "gone")
 """States of an objection that no longer holds a record back."""
+_KINDS = ("request", "restriction", "objection")
 _OVER = (*SETTLED, "erased")
 
 
@@ -73,6 +74,15 @@ def asker_for(asker: str, key: Record | None, held: PortfolioRecords) -> Asker:
     return "other_parent" if key and key.fields["holder"] == "guardian" else "parent"
 
 
+def ending_value(ending: Record | None, key: Record | None, held: PortfolioRecords) -> dict[str, Any]:
+    """Say who has signed the record that ends an act, and when. Without one, nobody has ended the act."""
+    if ending is None or ending.request is None:
+        return {"ended_by": "", "ended_hour": 0}
+    asked = envelope_of(ending)
+    by = "school" if asked.name == DISOWN else asker_for(held.asker_of(ending), key, held)
+    return {"ended_by": by, "ended_hour": asked.hour}
+
+
 @dataclass(frozen=True, kw_only=True)
 class FamilyDecisions:
     """The decisions in a portfolio, for the slip with the key ``key``, or else for the school."""
@@ -90,8 +100,16 @@ class FamilyDecisions:
     @cached_property
     def all(self) -> list[Decision]:
         """The decisions that nobody has undone, in the order of the log within each kind."""
-        acts = (act for kind in ("request", "restriction", "objection") for act in self._held.live_of(kind))
+        acts = (act for kind in _KINDS for act in self._held.live_of(kind))
         return [self._decision(act) for act in acts if self._is_seen(act)]
+
+    def undone(self) -> Iterator[dict[str, Any]]:
+        """Yield the decisions that somebody has undone, each with its `ending_value`."""
+        held = self._held
+        for act, after in held.ended.values():
+            if act and act.kind in _KINDS and act.request and self._is_seen(act):
+                by = asker_for(held.asker_of(act), self.key, held)
+                yield {"record": act.hash, "kind": act.kind, "by": by, **ending_value(after, self.key, held)}
 
     @cached_property
     def hidden(self) -> Mapping[bytes, Standing]:

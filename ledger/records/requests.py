@@ -16,7 +16,7 @@ from typing import Any
 from ledger import codec
 from ledger.caches import erasable_cache
 from ledger.crypto import KEY_BYTES, check_signature
-from ledger.days import day_of
+from ledger.days import HOURS_A_DAY, day_of
 from ledger.entry import check_signature_length
 from ledger.errors import UNKNOWN_FORMAT, Malformed
 from ledger.origin import check_name
@@ -64,6 +64,11 @@ class Envelope:
     def day(self) -> datetime.date:
         """The day on which the request was made, in UTC."""
         return day_of(self.created_ms // MS_PER_DAY)
+
+    @property
+    def hour(self) -> int:
+        """The hour in which the request was made, since 1970."""
+        return self.created_ms * HOURS_A_DAY // MS_PER_DAY
 
     def check(self) -> None:
         """Raise `VerificationError` unless ``key`` signed the request."""

@@ -2,12 +2,14 @@
 // page, whoever has issued it (judged.js). Any other link is shown by its own page (check.js).
 
 /* global hex -- bytes.js */
-/* global check, openLink, refusalOf, show -- check.js */
+/* global check, show -- check.js */
+/* global whomToAskAbout -- diploma.js */
 /* global el -- elements.js */
 /* global busy, Wrong -- frame.js */
 /* global judged, judgedPage -- judged.js */
 /* global PAGE_URL, agencies, formerAgencies, hostOf, loadLedger, mayHaveLasting, nodeOf -- nodes.js */
 /* global button, buttons, field, formOf, heading, note, paragraphs, soft -- parts.js */
+/* global openLink, refusalOf -- reading.js */
 /* global certificateIn -- saved_certificate.js */
 /* global typedSecret -- secret_field.js */
 /* global n, t, translated -- words.js */
@@ -88,7 +90,7 @@ function openAt(url, secret) {
 async function judgeLink({agency, url}, secret, input) {
   const shown = await openLink(nodeOf(agency, url), secret).catch((problem) => {
     if (UNANSWERED.includes(problem.code)) throw new Wrong(unansweredText(agency), input);
-    showIssuersWord(agency, refusalOf(problem));
+    showIssuersWord(agency, refusalOf(problem), () => whomToAskAbout(problem.details));
   });
   if (!shown) return;
   if (shown.proof) {
@@ -108,8 +110,8 @@ function unansweredText(agency) {
     : t("The server of {agency} does not answer, which says nothing about the diploma. Try again later, or ask the holder for the saved file.", values);
 }
 
-function showIssuersWord({title: agency}, [title, text, colour = "wait"], action = () => null) {
+function showIssuersWord({title: agency}, [title, text, colour = "wait"], more) {
   const word = () => soft(t("This is only the word of {agency}. Nothing else was checked.", {agency}));
-  const verdict = () => note(colour + " after", paragraphs(translated(text)), word(), action());
-  showResult(() => ({main: [heading(translated(title)), verdict()]}));
+  const verdict = () => note(colour + " after", paragraphs(translated(text)), word());
+  showResult(() => ({main: [heading(translated(title)), verdict(), el("div", {class: "after"}, more())]}));
 }

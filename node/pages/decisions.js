@@ -122,23 +122,25 @@ function restrictionNote(slip) {
 
 // The first page
 
+// Requests to erase the same records share a row, whose buttons are about the reader's own request.
 function wishRows(slip) {
-  const {decisions} = slip.seen;
-  const erasedOnce = (decision) => {
-    const {kinds, period} = wishOf(slip, decision).fields;
-    return decision.state === "erased" ? kinds + period : hex(decision.record); // both parents may have asked
+  const sameAs = (decision) => {
+    const wish = wishOf(slip, decision);
+    return wish.kind === "request" ? [wish.fields.kinds, wish.fields.period, decision.state, wish.flags].join() : hex(wish.record);
   };
-  return [grouped(decisions, erasedOnce).map(([, [first]]) => decisionRow(slip, first)), shareRows(slip)];
+  const ofAlike = ([, alike]) => decisionRow(slip, alike.find(({by}) => by === "you") || alike[0], {alike});
+  return [grouped(slip.seen.decisions, sameAs).map(ofAlike), shareRows(slip)];
 }
 
-function decisionRow(slip, decision, {isPassive} = {}) {
+function decisionRow(slip, decision, {isPassive, alike = [decision]}) {
   const wish = wishOf(slip, decision);
   const {kinds, period} = wish.fields;
   const isErased = decision.state === "erased";
   const title = isErased ? t("Erased: {kinds}", {kinds: kindsText(kinds)}) : wishText(slip, wish);
   const years = period ? yearText(period) : t("All years");
-  const whose = isErased ? years : capital(askerText(slip, wish.asked_by));
-  const details = wish.kind === "objection" ? lineOf(wish) : wish.kind === "request" && !isErased && dayText(wish.fields.received_on);
+  const asking = ({asked_by, fields}) => flat([askerText(slip, asked_by), fields.received_on && dayText(fields.received_on)]).join(", ");
+  const whose = isErased ? years : capital(alike.map((one) => asking(wishOf(slip, one))).join("; "));
+  const details = wish.kind === "objection" && lineOf(wish);
   const offered = (action) => !isPassive && decision.actions.includes(action);
   const isOrphaned = decision.state === "in_force" && decision.by === "family" && !decision.actions.length && decides(slip);
   const actions = flat([

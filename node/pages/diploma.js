@@ -1,35 +1,32 @@
-// Draws what the reader of a lasting record's link sees. On paper this page is the diploma's sheet.
+// Draws what the reader of a lasting record's link sees: the issuer's page, with the diploma's sheet. A link that shows one
+// award alone is printed on the same sheet.
 
 /* global hex -- bytes.js */
-/* global issuedText -- certificate.js */
-/* global el, save -- elements.js */
+/* global certificate, issuedText -- certificate.js */
+/* global el, flat, save -- elements.js */
 /* global coverHeading -- frame.js */
-/* global PAGE_URL, ask, loadedLedger, nodeAt -- nodes.js */
+/* global PAGE_URL, ask, hostOf, loadedLedger, nodeAt -- nodes.js */
 /* global button, facts, paragraphs, soft -- parts.js */
 /* global qrCodePicture -- qr.js */
-/* global organisationTitle -- records.js */
-/* global linkKey -- secrets.js */
+/* global isAchievement, organisationTitle -- records.js */
+/* global groupsOf, linkKey -- secrets.js */
 /* global diplomaSheet -- sheet.js */
-/* global verdict -- verdict.js */
+/* global shortcomings, verdict -- verdict.js */
 /* global dayText, language, t, titleOf -- words.js */
-/* exported diplomaPage */
+/* exported diplomaPage, issuersBrand, whomToAskAbout, withAwardSheet */
+
+// Returns the values of the sheet (sheet.js) for a node's answer that has one record.
+function diplomaOf({name, records: [{kind, fields, by}], issuer = by, emblem, today}, secret) {
+  const link = PAGE_URL + "check#" + hex(secret);
+  const level = fields.level && titleOf("level", fields.level);
+  return {name, link, code: qrCodePicture(link), kind: titleOf("kind", kind), level, fields, issuer, emblem, today};
+}
 
 // Returns the page for a reading (verdict.js). `ways` is {action, footer}: how to print, save and check it.
 function diplomaPage(reading, secret, ways) {
   const [shown] = reading.parts;
-  const [{kind, fields}] = shown.records;
-  const link = PAGE_URL + "check#" + hex(secret);
-  const diploma = {
-    name: shown.name,
-    link,
-    code: qrCodePicture(link),
-    kind: titleOf("kind", kind),
-    level: fields.level && titleOf("level", fields.level),
-    fields,
-    issuer: shown.issuer,
-    emblem: shown.emblem,
-    today: shown.today
-  };
+  const diploma = diplomaOf(shown, secret);
+  const {fields} = diploma;
   const sheet = diplomaSheet(diploma, loadedLedger(), language);
   const details = Array.from(sheet.querySelectorAll("dt"), (label) => [
     el("bdi", {}, label.textContent),
@@ -37,6 +34,7 @@ function diplomaPage(reading, secret, ways) {
   ]);
   return {
     title: diploma.kind,
+    brand: issuersBrand(shown),
     cover: [
       el("p", {class: "over"}, diploma.kind),
       coverHeading(shown.name, "auto"),
@@ -44,19 +42,54 @@ function diplomaPage(reading, secret, ways) {
       soft(issuedText(shown.issuer))
     ],
     main: [
+      el("div", {class: "screen"}, verdict(reading)),
+      el("div", {class: "shrunk"}, sheet),
       el(
         "div",
-        {class: "screen stack"},
-        verdict(reading),
+        {class: "screen stack after"},
         facts([[t("Date"), dayText(fields.date)], ...details]),
         ways.action,
         wayToWallet(shown, secret),
         wayToLinkedIn(diploma)
-      ),
-      el("div", {class: "paper"}, sheet)
+      )
     ],
     footer: ways.footer
   };
+}
+
+// Returns the page of any other link. If it shows one award and nothing else, its paper is that award's sheet.
+function withAwardSheet(reading, secret, ways) {
+  const page = certificate(reading, ways);
+  const [part, ...others] = reading.parts.filter(({records, years}) => records.length || years.length);
+  if (!part || others.length || part.years.length || part.records.length > 1 || !isAchievement(part.records[0])) return page;
+  const [first] = reading.parts;
+  const award = Object.assign(diplomaOf(part, secret), {
+    name: first.name,
+    today: "", // the warning says if it has expired
+    warning: shortcomings(reading).map(([, text]) => text).join(" "),
+    until: reading.parts.map(({until}) => until).sort()[0],
+    host: hostOf(PAGE_URL),
+    digits: groupsOf(secret).join(" "),
+    isFamilys: !first.by_school
+  });
+  const sheet = el("div", {class: "paper"}, diplomaSheet(award, loadedLedger(), language));
+  return Object.assign(page, {main: [el("div", {class: "screen after"}, page.main), sheet]});
+}
+
+// Returns the name and the emblem that head the page; nothing if the node's answer names no issuer.
+function issuersBrand({issuer, emblem}) {
+  const name = issuer && el("bdi", {}, organisationTitle(issuer));
+  return name && el("p", {class: "wordmark issuer"}, emblem && el("img", {src: emblem, alt: ""}), name);
+}
+
+function whomToAskAbout({issuer}) {
+  if (!issuer) return null;
+  const pairs = [
+    [t("Issued by"), el("bdi", {}, flat([organisationTitle(issuer), issuer.town]).join(", "))],
+    [t("Telephone"), issuer.telephone],
+    [t("Registered by"), issuer.title !== issuer.registered_by && el("bdi", {}, issuer.registered_by)]
+  ];
+  return [el("h2", {}, t("Whom to ask")), facts(pairs)];
 }
 
 // Wallets know only the node's signature, so the node has to see the name. The reader is told that before she presses.

@@ -7,7 +7,7 @@
 /* global hex -- bytes.js */
 /* global addSlip -- adding.js */
 /* global flat -- elements.js */
-/* global endAt, linksOf, linkTitle, sendLink -- links.js */
+/* global endAt, linkTitle, sendLink -- links.js */
 /* global back, current, goHome, isUnsaved, redraw, sure, to, visited -- navigation.js */
 /* global ask -- nodes.js */
 /* global digitsFor, goToSlip -- opening.js */
@@ -18,7 +18,7 @@
 /* global linkKey -- secrets.js */
 /* global loadRecords, loadWithDigits, schoolOf, slips -- slips.js */
 /* global n, t, translated -- words.js */
-/* exported confirmEnd, disablingNotices, isReminder, resumeDisabling */
+/* exported confirmEnd, disablingNotices, elapsed, isReminder, resumeDisabling */
 
 const FIRST_TRY_MS = 2000; // how long the page waits for the parts before it stores a reminder
 const REPEAT_MS = 5000;
@@ -89,10 +89,10 @@ async function storeReminder(slip, task) {
 }
 
 // Goes on with the reminders of a slip whose records have just been loaded.
-async function resumeDisabling(slip) {
+function resumeDisabling(slip) {
   const isKnown = ({key}) => slip.disabling.some(({reminder}) => reminder && hex(reminder) === hex(key));
-  const empty = await linksOf(slip, slip.seen.links.filter(({records}) => !records.length));
-  for (const {key, label, until, parts} of empty.filter((link) => isReminder(link) && !isKnown(link))) {
+  const reminders = slip.links.filter((link) => isReminder(link) && link.state !== "ended");
+  for (const {key, label, until, parts} of reminders.filter((link) => !isKnown(link))) {
     const task = {label, until, parts, reminder: key};
     slip.disabling.push(task);
     parts.forEach((part) => endUntilConfirmed(slip, task, part));

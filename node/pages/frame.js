@@ -9,14 +9,14 @@
 /* global BROWSERS_LANGUAGE, has, language, n, setLanguage, t, translated -- words.js */
 /* exported busy, coverHeading, draw, problemText, takeLedgersLanguage, wordmark, Wrong */
 
-// Draws a page: {main, cover, menu, footer, back, title, isWide}. `cover` and `menu` go into the header, and `back` leads
-// to the first page. `again` redraws the page after a change of language.
-function draw({main, cover, menu, footer, back, title, isWide}, again) {
+// Draws a page: {main, cover, menu, brand, footer, back, title, isWide}. `cover` and `menu` go into the header, where a
+// `brand` replaces ours. `back` leads to the first page. `again` redraws the page after a change of language.
+function draw({main, cover, menu, brand, footer, back, title, isWide}, again) {
   const other = languageButton(again);
-  const top = el("div", {class: "row"}, back ? [back, wordmark()] : [wordmark(), menu, other]);
+  const top = el("div", {class: "row"}, back ? [back, wordmark()] : [brand || wordmark(), menu, other]);
   replaceContent(
     "header",
-    el("div", {class: "in"}, cover && rosette(), top, cover && el("div", {class: "cover"}, cover))
+    el("div", {class: "in"}, cover && !brand && rosette(), top, cover && el("div", {class: "cover"}, cover))
   );
   replaceContent("main", main);
   replaceContent("footer", footer, back && el("p", {class: "screen"}, other));

@@ -40,7 +40,10 @@ async function sharedSecret(secret, publicKey) {
 
 async function browserSharedSecret(secret, publicKey) {
   const rule = {name: "X25519", public: await crypto.subtle.importKey("raw", publicKey, {name: "X25519"}, false, [])};
-  return new Uint8Array(await crypto.subtle.deriveBits(rule, await browserKey("X25519", secret), 256));
+  const bits = await crypto.subtle.deriveBits(rule, await browserKey("X25519", secret), 256).catch((error) => {
+    throw error.name === "OperationError" ? new Problem("strange") : error; // the result would be all zeros
+  });
+  return new Uint8Array(bits);
 }
 
 async function sha256(bytes) {

@@ -5,24 +5,26 @@
 // without a secret is a reminder (disabling.js).
 
 /* global hex, joined -- bytes.js */
-/* global gapsText -- decisions.js */
 /* global confirmEnd, isReminder -- disabling.js */
 /* global el, flat -- elements.js */
+/* global endingText, newestEndedFirst -- endings.js */
 /* global problemText, Wrong -- frame.js */
-/* global back, go, goHome, shownChild, to -- navigation.js */
+/* global askAsReader, readersVerdict, readersWords -- link_verdict.js */
+/* global go, goHome, shownChild, to -- navigation.js */
 /* global PAGE_URL, ask -- nodes.js */
 /* global button, buttons, heading, icon, paragraphs, row, section, soft, unique -- parts.js */
 /* global Problem -- problem.js */
 /* global random -- protocol.js */
 /* global lineOf, stateNote -- record_page.js */
-/* global agencyTitle, isMark -- records.js */
+/* global isMark -- records.js */
 /* global refresh, showChange -- refreshing.js */
 /* global linkKey, openPadded, sealPadded -- secrets.js */
 /* global stoppedText, withStanding -- shares.js */
-/* global loadRecords, recordOf, recordsOf, schoolOf, slips, slipsOf -- slips.js */
+/* global loadRecords, recordOf, recordsOf, schoolOf, slipsOf -- slips.js */
 /* global flagSentence, may -- state.js */
-/* global dayText, t, yearText -- words.js */
-/* exported endAt, linkSummary, linksOf, linkTitle, makeLink, sealNotesAgain, sendLink, visitLinks */
+/* global dayText, localDayText, t, yearText -- words.js */
+/* exported endAt, linkSummary, linkTitle, makeLink, notesIn, openingsText, sealNotesAgain, sendLink, visitLinks, withNotes,
+   withParts */
 
 async function makeLink({label, until, parts}) {
   const [first, ...others] = parts.map((part) => Object.assign({secret: random(16)}, part));
@@ -47,34 +49,25 @@ async function makeLink({label, until, parts}) {
   }
   await refresh(parts.map(({slip}) => slip));
   const key = (await linkKey(first.secret)).publicKey;
-  const hoped = {slip: first.slip, key, label, secret: first.secret, day: until, openings: 0}; // if the node is silent now
-  const contents = contentsText(flat(parts.map((part) => part.records)));
-  const page = withLinks((links) => {
-    const made = links.find((link) => isSame(link, hoped));
-    if (!made && !first.slip.staleness) return disabledPage();
-    return [
-      heading(t("Your link is ready")),
-      made && linkWarning(made),
-      linkCard(made || hoped, contents),
-      section(t("Your other links"), links.filter((link) => link !== made).map(linkRow))
-    ];
+  const records = flat(parts.map((part) => part.records.map(({record}) => record)));
+  const hoped = {slip: first.slip, key, label, secret: first.secret, day: until, openings: 0, records, partKeys: []};
+  const page = withVerdicts(() => {
+    const made = present(hoped) || hoped; // the node may be silent now
+    const others = linksOfChild().filter((link) => link !== made);
+    return made.state === "ended" ? linkPage(made) : [heading(t("Your link is ready")), linkDetails(made), linkLists(others, t("Your other links"))];
   });
   await page.prepare();
   goHome(page);
 }
 
-// Returns a page that gets the links of the child that is shown, as they are now.
-function withLinks(drawn) {
-  let links = [];
-  return Object.assign(() => drawn(links), {prepare: async () => (links = await linksOfChild())});
+// Returns a page that first asks what the readers of the child's links see.
+function withVerdicts(drawn) {
+  return Object.assign(drawn, {prepare: () => Promise.all(linksOfChild().map(askAsReader))});
 }
 
-function isSame(link, other) {
-  return hex(link.key) === hex(other.key);
-}
-
-function disabledPage() {
-  return [heading(t("The link is disabled")), back()];
+// Returns a link as its slip's newest answer has it.
+function present({slip, key}) {
+  return slip.links.find((link) => hex(link.key) === hex(key));
 }
 
 // Says why a node has refused a part. A refusal is not encrypted and so gives no reason, but the present records do.
@@ -107,27 +100,32 @@ async function endAt(slip, secret) {
   await ask(slip.node, slip.key, "end_link", {key: (await linkKey(secret)).publicKey});
 }
 
-// Returns a slip's links that have not ended, each with `slip`, `partKeys` and its note: `label`, `secret` and `parts`.
-function linksOf(slip, links = slip.seen.links) {
-  const opened = async (link) => {
-    const [label, secret, parts = []] = link.by_school || link.is_part ? [] : await openPadded("note", slip.key, link.note);
-    const partKeys = await Promise.all(parts.map(async ([, partSecret]) => hex((await linkKey(partSecret)).publicKey)));
-    return Object.assign({slip, label, secret, parts, partKeys}, link);
-  };
-  return Promise.all(links.map(opened));
+function listedIn({links, ended_links = []}) {
+  return [...links, ...ended_links];
 }
 
-// Returns the links of the child that is shown. A part is listed only if its first link is not.
-async function linksOfChild() {
-  const links = flat(
-    await Promise.all(
-      slipsOf(shownChild)
-        .filter((slip) => slip.seen)
-        .map((slip) => linksOf(slip))
-    )
-  );
-  const covered = flat(links.map(({partKeys}) => partKeys));
-  return links.filter((link) => !covered.includes(hex(link.key)) && !isReminder(link));
+// Opens the notes of the links in an answer, unless the slip has them already. Returns {label, secret, parts, partKeys} of each.
+function notesIn({key, links: known}, seen) {
+  const opened = async (link) => {
+    const same = known.find((other) => other.secret && hex(other.note) === hex(link.note));
+    const unsealed = async () => (link.by_school || link.is_part ? [] : openPadded("note", key, link.note));
+    const [label, secret, parts = []] = same ? [same.label, same.secret, same.parts] : await unsealed();
+    const partKeys = await Promise.all(parts.map(async ([, partSecret]) => hex((await linkKey(partSecret)).publicKey)));
+    return {label, secret, parts, partKeys};
+  };
+  return Promise.all(listedIn(seen).map(opened));
+}
+
+// Returns all links of a slip, ended ones too, each with `slip` and its note.
+function withNotes(slip, notes) {
+  return listedIn(slip.seen).map((link, at) => Object.assign({slip}, notes[at], link));
+}
+
+// Returns the links of the child that is shown. A part is listed only if its first link is not, or has ended without it.
+function linksOfChild() {
+  const links = flat(slipsOf(shownChild).map((slip) => slip.seen && slip.links));
+  const covers = (first, part) => first.partKeys.includes(hex(part.key)) && (first.state !== "ended" || part.state === "ended");
+  return links.filter((link) => !isReminder(link) && !(link.is_part && links.some((first) => covers(first, link))));
 }
 
 // Seals the notes of links to the key of the slip's new digits.
@@ -139,47 +137,35 @@ async function sealNotesAgain(slip, links) {
 }
 
 function visitLinks() {
-  const page = (links) => [
+  const page = () => [
     heading(t("Your links and certificates")),
-    links.length ? section("", links.map(linkRow)) : paragraphs(t("You have no active links."))
+    linksOfChild().length ? linkLists(linksOfChild(), "") : paragraphs(t("You have no links yet."))
   ];
-  return go(withLinks(page), slipsOf(shownChild));
+  return go(withVerdicts(page), slipsOf(shownChild));
 }
 
-// A certificate of a single achievement is named after it, because a person can hold many.
+function linkLists(links, title) {
+  const ended = links.filter(({state}) => state === "ended").sort(newestEndedFirst);
+  return [section(title, links.filter((link) => !ended.includes(link)).map(linkRow)), section(t("Ended"), ended.map(linkRow))];
+}
+
+// A link without a label is named after its single achievement, because a person can hold many.
 function linkTitle({slip, records, label, by_school, is_part}) {
-  if (by_school) {
-    const only = records.length === 1 && slip.seen.records.find(({record}) => hex(record) === hex(records[0]));
-    return flat([t("Official certificate"), only && only.fields.title]).join(": ");
-  }
-  return is_part ? t("Records included in a link that was made with another slip") : label || t("Link");
+  if (is_part) return t("Records included in a link that was made with another slip");
+  const only = records.length === 1 && recordOf(slip, hex(records[0]));
+  return label || flat([by_school ? t("Official certificate") : t("Link"), only && only.fields.title]).join(": ");
 }
 
-function linkFacts({slip, day, openings, is_part}) {
-  return t("Until {day}", {day: dayText(day)}) + " · " + (is_part ? schoolOf(slip) : openingsText(openings));
-}
-
-// Returns a warning unless a visitor sees all that the link was made to show.
-function linkWarning(link) {
-  if (stoppedText(link)) return stateNote(stoppedText(link));
-  const known = withParts(link);
-  const unchecked = link.parts.filter(([, , number]) => !loadedSlip(number));
-  if (!unchecked.length && !known.some(({shown}) => shown)) return stateNote(t("None of the chosen records can be shown any more."));
-  const hasEndedPart = known.length + unchecked.length < 1 + link.parts.length;
-  const lacksRecords = hasEndedPart || known.some((part) => part.shown < part.records.length);
-  const advice = ([agency]) => t("To check the part at {agency}, open its slip on this page.", {agency: agencyTitle(agency)});
-  return flat([lacksRecords && t("Some of the chosen records are no longer shown."), gapsNote(link), unchecked.map(advice)]).map(stateNote);
-}
-
-function gapsNote(link) {
-  const hasGaps = ({slip, records}, {period, has_gaps}) =>
-    has_gaps && records.map((name) => recordOf(slip, hex(name))).some((mark) => mark && isMark(mark) && mark.period === period);
-  const years = flat(withParts(link).map((part) => part.slip.seen.years.filter((year) => hasGaps(part, year))));
-  return gapsText(unique(years.map(({period}) => period)));
+function linkFacts(link) {
+  const {slip, state, day, openings, visits = [], is_part} = link;
+  const last = visits.length > 0 && t("last on {day}", {day: localDayText(visits[visits.length - 1][0])});
+  const use = is_part ? schoolOf(slip) : flat([openingsText(openings), last]).join(", ");
+  return (state === "ended" ? endingText(link) : t("Until {day}", {day: dayText(day)})) + " · " + use;
 }
 
 function linkSummary(link) {
-  return [el("b", {}, linkTitle(link)), linkWarning(link), soft(contentsText(recordsIn(link))), soft(linkFacts(link))];
+  const state = stoppedText(link) && stateNote(stoppedText(link));
+  return [el("b", {}, linkTitle(link)), state, soft(contentsText(recordsIn(link))), soft(linkFacts(link))];
 }
 
 function openingsText(count) {
@@ -188,24 +174,21 @@ function openingsText(count) {
 }
 
 function linkRow(link) {
-  const page = (links) => {
-    const now = links.find((other) => isSame(other, link));
-    if (!now) return disabledPage();
-    const end = now.actions.includes("undo") && buttons(button(t("Disable the link"), to(confirmEnd, now)));
-    return [heading(linkTitle(now)), linkWarning(now), linkCard(now, contentsText(recordsIn(now))), end];
-  };
-  const content = [el("b", {}, linkTitle(link)), linkWarning(link), soft(linkFacts(link))];
-  return withStanding(row(content, () => go(withLinks(page), [link.slip])), "link", link);
+  const content = [el("b", {}, linkTitle(link)), readersWords(link), soft(linkFacts(link))];
+  const visit = () => go(withVerdicts(() => linkPage(present(link) || link)), [link.slip]);
+  return withStanding(row(content, link.state !== "ended" && visit), "link", link);
+}
+
+function linkPage(link) {
+  if (link.state === "ended") return [heading(t("The link is disabled")), section("", [linkRow(link)])];
+  const end = link.actions.includes("undo") && buttons(button(t("Disable the link"), to(confirmEnd, link)));
+  return [heading(linkTitle(link)), linkDetails(link), end];
 }
 
 // Returns a link and its parts, as far as the page has them.
 function withParts(link) {
-  const all = flat(slips.map((slip) => slip.seen && slip.seen.links.map((listed) => Object.assign({slip}, listed))));
+  const all = flat(slipsOf(link.slip.child).map((slip) => slip.seen && slip.links));
   return [link, ...all.filter(({key}) => link.partKeys.includes(hex(key)))];
-}
-
-function loadedSlip(number) {
-  return slips.find((slip) => slip.number === number && slip.seen);
 }
 
 function recordsIn(link) {
@@ -225,14 +208,9 @@ function contentsText(records) {
   );
 }
 
-function linkCard(link, contents) {
-  const about = el("div", {}, el("b", {}, linkTitle(link)), soft(contents), soft(linkFacts(link)));
-  return el(
-    "div",
-    {class: "card pad stack"},
-    about,
-    link.secret && waysToSend(link)
-  );
+function linkDetails(link) {
+  const about = el("div", {}, el("b", {}, linkTitle(link)), soft(contentsText(recordsIn(link))), soft(linkFacts(link)));
+  return [el("div", {class: "card pad stack"}, about, link.secret && waysToSend(link)), readersVerdict(link)];
 }
 
 // The address is sent alone, without the child's name. Printing is left to /check, whose address has no slip in it.

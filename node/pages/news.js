@@ -5,19 +5,20 @@
 /* global waitingNotices, wishText -- decisions.js */
 /* global disablingNotices -- disabling.js */
 /* global el, flat -- elements.js */
+/* global endingNotice -- endings.js */
+/* global looksOf, whoLooked -- looks.js */
 /* global to -- navigation.js */
 /* global grouped, heading, note, paragraphs, row, section, soft, unique -- parts.js */
 /* global pausedTasks -- paused.js */
 /* global askerText, lineOf, recordPage, recordRow, stateNotes -- record_page.js */
 /* global isAchievement -- records.js */
-/* global outcomeText, whoLooked, whoText -- shares.js */
 /* global recordOf, schoolOf, slips -- slips.js */
 /* global flagWord, hasFlag, isCurrent -- state.js */
-/* global capital, dayOf, dayText, has, hourText, n, t, titleOf, translated -- words.js */
+/* global capital, dayOf, dayText, has, n, t, titleOf, translated -- words.js */
 /* exported causeText, folded, news, notices, restores */
 
-// A family has been handed the notice, and knows which class the child is in.
-const NEVER_NEW = ["notice", "enrolment"];
+// A family has been handed the notice, and knows which class the child is in. The end of a share has a notice of its own.
+const NEVER_NEW = ["notice", "enrolment", "consent_withdrawal"];
 const CAUSES = {
   restore: n("The server was restored from a copy on {day}."),
   rollback: n("On {day}, the database on the server went back to an earlier state."),
@@ -64,7 +65,7 @@ function noticesOf(slip) {
   return [
     seen.has_left && note("wait", whose(slip), paragraphs(left)),
     disablingNotices(slip),
-    !seen.waits && [waitingNotices(slip, () => whose(slip)), shorterRetention(slip)]
+    !seen.waits && [waitingNotices(slip, () => whose(slip)), endingNotice(slip, whose(slip)), shorterRetention(slip)]
   ];
 }
 
@@ -132,12 +133,12 @@ function news(open, shown) {
 
 // Returns what has come since the slip's last visit before today.
 function newsOf(slip, shown) {
-  const {visits, today, records, looks, key} = slip.seen;
+  const {visits, today, records, key} = slip.seen;
   const lastVisit = visits.filter((hour) => dayOf(hour) < today).pop();
   if (!lastVisit) return [];
   const isNew = (record) => record.on >= dayOf(lastVisit) && !record.was_seen && !NEVER_NEW.includes(record.kind);
   const fresh = records.filter((record) => isNew(record) && isCurrent(record) && record.asked_by !== key.slip);
-  const recent = looks.filter(({hour}) => hour >= lastVisit).sort((one, other) => other.hour - one.hour);
+  const recent = looksOf(slip).filter(({hour}) => hour >= lastVisit);
   const newsRow = (title, text, pressed) => row([el("b", {}, title), soft(text)], pressed);
   const ofKind = ([kind, some]) => {
     const title = t("New: {what}", {what: titleOf("kind", kind)});
@@ -167,8 +168,8 @@ function newsOf(slip, shown) {
       fresh.filter((record) => !record.asked_by && !corrections.includes(record) && !shown.includes(record)),
       ({kind}) => kind
     ).map(ofKind),
-    grouped(recent, whoText).map(([who, [look]]) =>
-      newsRow(t("Who looked") + ": " + who, hourText(look.hour) + ", " + outcomeText(look), to(whoLooked, slip))
+    grouped(recent, ({sort, who, outcome}) => who + (sort === "staff" && outcome)).map(([, [{who, when, outcome}]]) =>
+      newsRow(t("Who looked") + ": " + who, capital(when) + ": " + outcome, to(whoLooked, slip))
     )
   ];
 }

@@ -6,7 +6,7 @@
 /* global el, flat -- elements.js */
 /* global coverHeading, Wrong -- frame.js */
 /* global signatureOf -- keys.js */
-/* global linksOf, sealNotesAgain -- links.js */
+/* global sealNotesAgain -- links.js */
 /* global current, goHome, redraw, setShownChild, show, toHome, turnTo, visited -- navigation.js */
 /* global restores -- news.js */
 /* global PAGE_URL, ask, hostOf, loadLedger, unlessRefused -- nodes.js */
@@ -16,9 +16,10 @@
 /* global DIGITS, drawDigits, familyKey, luhn -- protocol.js */
 /* global refresh -- refreshing.js */
 /* global isAtKnownNode, loadWithDigits, once, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
-/* global dayText, numberText, t -- words.js */
+/* global dayText, localDayText, numberText, t -- words.js */
 /* exported askState, digitsFor, goToSlip, newDigits, optionalNote, showChild, showSlip, slipPage */
 
+const WITH_OTHER_DIGITS = {problem: null, isChosen: false, hasSameDigits: false};
 const OTHERS_MS = 2000; // how long the first page waits for the other slips' nodes before it is drawn without them
 
 // Goes to the page of a slip. The slip's status is fetched before any digits are generated or asked for.
@@ -28,10 +29,12 @@ async function goToSlip(slip) {
 }
 
 // Adds a slip's records to the first page. If its digits are known, the family stays on that page, even if the node is silent.
+// If they no longer fit, because another slip has got new digits, the page asks for them.
 async function showSlip(slip) {
   if (slip.isFormer || !digitsFor(slip)) return goToSlip(slip);
   slip.isChosen = true;
-  return showChild(slip.child);
+  await showChild(slip.child);
+  return slip.isChosen || goToSlip(slip);
 }
 
 async function askState(slip) {
@@ -60,7 +63,7 @@ function digitsFor(slip) {
 async function enter(slip, digits) {
   slip.hasSameDigits = slip !== slips[0] && digits === slips[0].digits;
   writeAddress();
-  await resumeDisabling(slip);
+  resumeDisabling(slip);
   await showChild(slip.child, slip);
 }
 
@@ -73,11 +76,11 @@ async function showChild(child, justLoaded = null) {
   const answers = others.map(async (slip) => {
     slip.problem = new Problem("waits");
     try {
-      if (!(await loadWithDigits(slip, digitsFor(slip)))) slip.problem = null;
+      if (!(await loadWithDigits(slip, digitsFor(slip)))) Object.assign(slip, WITH_OTHER_DIGITS);
     } catch (problem) {
       slip.problem = problem;
     }
-    if (slip.seen) await resumeDisabling(slip);
+    if (slip.seen) resumeDisabling(slip);
     if (visited[current] === home) redraw();
   });
   await Promise.race([Promise.all(answers), new Promise((resolve) => setTimeout(resolve, OTHERS_MS))]);
@@ -112,8 +115,8 @@ function slipPage(slip) {
 
 // Returns the heading and the content of a slip's page.
 function slipStatus(slip) {
-  const {state, on, until} = slip.state || {};
-  const day = dayText(on || until);
+  const {state, on, until, hour} = slip.state || {};
+  const day = hour ? localDayText(hour) : dayText(on || until);
   const said = (title, ...texts) => [title, paragraphs(texts)];
   switch (state) {
     case undefined:
@@ -239,7 +242,7 @@ function typedDigits({elements}) {
 }
 
 function typeDigits(slip) {
-  const {on, hour} = slip.state;
+  const {hour} = slip.state;
   const clock = (at) => new Date(at * 3600000).toLocaleTimeString("en-GB", {hour: "2-digit", minute: "2-digit"});
   const input = digitsField(slip, t("Your 16 digits"), t("Type the digits with or without spaces."));
   const offer = knownDigits() &&
@@ -258,7 +261,7 @@ function typeDigits(slip) {
     paragraphs(
       t(
         "This slip was first opened on {day}, between {from} and {to}. If that was not your family, ring the office today: it will cancel this slip and give you a new one.",
-        {day: dayText(on), from: clock(hour), to: clock(hour + 1)}
+        {day: localDayText(hour), from: clock(hour), to: clock(hour + 1)}
       ),
       t("If you lost the digits, ask the office for a new slip. Nobody there knows them.")
     )
@@ -299,6 +302,7 @@ function newDigits(slip) {
       slip.key
         ? t("Cross out the old digits: they stop working when you have typed the new digits.")
         : t("Do not send anyone a photo of the slip."),
+      t("If you wrote down other digits just now, before the page was loaded again, cross them out: they will not work."),
       slip.key && slips.length > 1 && t("Your other slips keep their digits until you change them too.")
     ),
     buttons(
@@ -330,7 +334,7 @@ function typeOnce(slip) {
 // Replaces the key that is printed on the slip, or that of the digits before, by the key of these digits.
 async function openWith(slip, digits) {
   const opener = slip.key || slip.printedKey;
-  const links = slip.seen ? await linksOf(slip) : [];
+  const {links} = slip;
   const key = await familyKey(slip.seed, digits);
   const details = {
     key: key.publicKey,

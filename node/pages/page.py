@@ -21,10 +21,13 @@ from pledger.theme.style import icons, sheet_script, sheet_template, source_hash
 PAGE_TYPE = "text/html; charset=utf-8"
 _HERE = Path(__file__).parent
 _WITHOUT_SCREEN = "problem bytes network keys protocol nodes secrets"
-_SHARED = f"{_WITHOUT_SCREEN} words elements frame parts secret_field state records verdict certificate"
+_SHARED = (
+    f"{_WITHOUT_SCREEN} words elements frame parts secret_field state records verdict certificate reading"
+)
 _OF_FAMILY = (
     "older_node slips other_slips navigation refreshing opening adding portfolio terms news changes "
-    "record_page decisions wishes shares files link_form links disabling paused family"
+    "record_page decisions wishes shares looks endings files link_form links link_verdict disabling paused "
+    "family"
 )
 SCRIPTS: Mapping[str, tuple[str, ...]] = {
     "/family": tuple(f"{name}.js" for name in f"{_SHARED} {_OF_FAMILY}".split()),

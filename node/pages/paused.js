@@ -3,7 +3,7 @@
 /* global hex -- bytes.js */
 /* global confirmEnd -- disabling.js */
 /* global el, flat -- elements.js */
-/* global linkSummary, linksOf -- links.js */
+/* global linkSummary -- links.js */
 /* global back, done, to, turnTo -- navigation.js */
 /* global causeText -- news.js */
 /* global ask -- nodes.js */
@@ -33,8 +33,7 @@ async function visitPaused(slip, hasChanged = false) {
   const {paused, waits} = slip.seen;
   if (waits) return turnTo(() => [heading(t("The server is not ready yet. Try again in a few days.")), back()]);
   if (!paused) return done(() => [t("Nothing is paused any more")]);
-  const links = await linksOf(slip);
-  const rows = paused.items.map((item) => pausedRow(slip, links, item));
+  const rows = paused.items.map((item) => pausedRow(slip, item));
   return turnTo(() => [
     heading(t("Paused until you confirm")),
     soft(schoolOf(slip)),
@@ -54,10 +53,10 @@ function lostText({since}) {
 }
 
 // Returns a function that draws an item in the page's language, with a way to end the item.
-function pausedRow(slip, links, [kind, name]) {
+function pausedRow(slip, [kind, name]) {
   const withEnd = (content, text, pressed) => row([content, el("p", {class: "actions"}, link(text, pressed))]);
   if (kind === "link") {
-    const found = links.find(({key}) => hex(key) === hex(name));
+    const found = slip.links.find(({key}) => hex(key) === hex(name));
     return () => withEnd(linkSummary(found), t("Disable the link"), to(confirmEnd, found));
   }
   const share = slip.seen.shares.find(({record}) => hex(record) === hex(name));

@@ -4,11 +4,13 @@
 /* global hex -- bytes.js */
 /* global wishRows -- decisions.js */
 /* global el, flat -- elements.js */
+/* global endedRequests -- endings.js */
 /* global finish, start -- family.js */
 /* global download, expiryNotice -- files.js */
 /* global coverHeading -- frame.js */
 /* global linkForm, newDraft -- link_form.js */
 /* global visitLinks -- links.js */
+/* global whoLookedRow -- looks.js */
 /* global rowForOneOf, shownChild, to -- navigation.js */
 /* global folded, news, notices -- news.js */
 /* global goToSlip, newDigits, showChild, showSlip -- opening.js */
@@ -17,7 +19,7 @@
 /* global recordPage, recordRow, stateNote, stateNotes, statesOf, subjectPage -- record_page.js */
 /* global achievementRow, colouring, isAchievement, isMark, levelOf, markTable, newestFirst, soleAgencyText,
    studyYearText, whereabouts -- records.js */
-/* global share, whoLooked -- shares.js */
+/* global share -- shares.js */
 /* global childName, decides, isAtKnownNode, openSlipsOf, recordsOf, schoolOf, slips, slipsOf,
    slipText -- slips.js */
 /* global hasFlag, isCurrent -- state.js */
@@ -62,6 +64,7 @@ function home() {
       el("div", {class: "stack after"}, urgent.length > 0 && opened, unasked),
       news(open, latest.map(({record}) => record)),
       section(t("What the family asked for"), ofChild.filter((slip) => slip.seen).map(wishRows)),
+      endedRequests(open),
       yearByYear(records, earlier, drawn, latest.length > 0),
       achievements.some(({record}) => record.is_certified) && legend,
       soleAgencyText() && el("p", {class: "soft after"}, soleAgencyText()),
@@ -297,7 +300,7 @@ function rights(seen, open) {
   const rows = [
     seen.length > 0 && row(t("Your links and certificates"), visitLinks),
     rowForOneOf(sharing, t("Let one other office see some records"), share),
-    rowForOneOf(open, t("Who looked"), whoLooked),
+    whoLookedRow(open),
     rowForOneOf(seen.filter(decides), t("Hide or erase records"), hideOrErase),
     rowForOneOf(open, t("Save everything"), download)
   ];

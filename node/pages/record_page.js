@@ -253,7 +253,8 @@ const ASKERS = {
   parent: n("a parent"),
   pupil: n("the pupil"),
   paper: n("the family, on paper"),
-  family: n("the family")
+  family: n("the family"),
+  school: n("the organisation")
 };
 
 function askerText({seen}, asker) {

@@ -1,4 +1,5 @@
-// Keeps an open page up to date: asks the nodes again before each screen, and when the page returns to the foreground.
+// Keeps an open page up to date: asks the nodes again before each screen, when the page returns to the foreground, and
+// each minute while the first page is in front.
 //
 // A node that does not answer holds up one screen for a moment. Its last answer then stays, under a notice.
 
@@ -7,12 +8,14 @@
 /* global current, goHome, redraw, shownChild, visited -- navigation.js */
 /* global goToSlip -- opening.js */
 /* global link, note, paragraphs -- parts.js */
+/* global home -- portfolio.js */
 /* global Problem -- problem.js */
 /* global loadRecords, schoolOf, slips, slipsOf -- slips.js */
 /* global dateText, t -- words.js */
 /* exported prepare, refresh, showChange, staleNotes, watchForeground */
 
 const PATIENCE_MS = 4000;
+const IDLE_MS = 60000;
 const SLIP_ENDED = ["ended", "stolen", "node.unreadable"]; // the last means that the digits were changed elsewhere
 
 // An added slip of a former school is used only on a press: the phone may be at the family's new home by now.
@@ -22,6 +25,7 @@ function followedSlips() {
 
 // Fetches what has changed at the slips that are followed or `named`. Returns false if that has led to another page.
 async function refresh(named = [], justLoaded = null) {
+  refreshLater();
   const wanted = [...followedSlips(), ...named];
   const some = slips.filter((slip) => slip.seen && slip !== justLoaded && (slip.asked || wanted.includes(slip)));
   some.forEach((slip) => (slip.refreshing = slip.refreshing || refreshPatiently(slip)));
@@ -84,11 +88,21 @@ async function showChange(slip, problem) {
   throw problem;
 }
 
+function refreshIfInFront() {
+  return !document.hidden && !document.querySelector("[aria-busy]") && refreshInPlace();
+}
+
+let idleTimer = 0;
+
+function refreshLater() {
+  clearTimeout(idleTimer);
+  idleTimer = setTimeout(() => (visited[current] === home && refreshIfInFront()) || refreshLater(), IDLE_MS);
+}
+
 function watchForeground() {
-  const returned = () => !document.hidden && !document.querySelector("[aria-busy]") && refreshInPlace();
-  document.addEventListener("visibilitychange", returned);
-  window.addEventListener("focus", returned);
-  window.addEventListener("online", returned);
+  document.addEventListener("visibilitychange", refreshIfInFront);
+  window.addEventListener("focus", refreshIfInFront);
+  window.addEventListener("online", refreshIfInFront);
 }
 
 function staleNotes() {

@@ -1,22 +1,19 @@
-// Shows records to one office of another agency, and lists who looked at the records.
+// Shows records to one office of another agency.
 
 /* global hex, unhex, utf8 -- bytes.js */
 /* global restrictionNote -- decisions.js */
 /* global el, flat -- elements.js */
 /* global sha256 -- keys.js */
-/* global visitLinks -- links.js */
 /* global back, done, go, goHome, sure, to, toHome, turnTo -- navigation.js */
-/* global newDigits -- opening.js */
-/* global slipStateText -- other_slips.js */
-/* global button, buttons, choices, chosen, facts, heading, paragraphs, question, row, section, soft -- parts.js */
+/* global button, choices, chosen, facts, heading, paragraphs, question, row, soft -- parts.js */
 /* global derived, drawDigits, encode -- protocol.js */
-/* global ASKERS, kindsText, stateNote, valueText -- record_page.js */
+/* global ASKERS, kindsText, stateNote -- record_page.js */
 /* global agencyTitle -- records.js */
 /* global showChange -- refreshing.js */
-/* global schoolOf, sendWish, slips, slipText, watching -- slips.js */
+/* global schoolOf, sendWish, slips, watching -- slips.js */
 /* global hasFlag -- state.js */
-/* global capital, daysAfter, dayText, hourText, language, n, numberText, t, titleOf, translated -- words.js */
-/* exported isShowingForbidden, outcomeText, share, shareRows, shareSummary, stoppedText, stopSharing, whoLooked, whoText,
+/* global capital, daysAfter, dayText, language, n, t, titleOf, translated -- words.js */
+/* exported isShowingForbidden, recipientText, share, shareRows, shareSummary, shareTitle, stoppedText, stopSharing,
    withStanding */
 
 const UNNAMED = n("a recipient chosen by the holder of another slip");
@@ -74,9 +71,13 @@ function withStanding(element, decision, {state, turn = "", day, by = ""}) {
   return element;
 }
 
+function shareTitle(share) {
+  return t("Shared with") + ": " + recipientText(share);
+}
+
 function shareSummary(share) {
   return [
-    el("b", {}, t("Shared with") + ": " + recipientText(share)),
+    el("b", {}, shareTitle(share)),
     soft(kindsText(share.kinds)),
     soft(t("Until {day}", {day: dayText(share.day)}))
   ];
@@ -111,7 +112,7 @@ function stopSharing(slip, share) {
   const texts = [effect(), t("The access number will never work again.")];
   return sure(slip, t("Undo this request?"), pairs, texts, t("Undo"), async () => {
     await sendWish(slip, "withdraw", {record: share.record}, version, holds).catch((problem) => showChange(slip, problem));
-    done(() => [t("The request is undone"), t("Shared with") + ": " + recipientText(share) + ".", effect()]);
+    done(() => [t("The request is undone"), shareTitle(share) + ".", effect()]);
   });
 }
 
@@ -170,67 +171,5 @@ function numberToTell(slip, number, recipient, until) {
       t("Write the number down now: it will not be shown again. Without it the recipient cannot see the records.")
     ),
     back()
-  ];
-}
-
-// Who looked
-
-function whoText({role, about, by}) {
-  return flat([titleOf("role", role), about && (about.title || about.registered_by)]).join(", ") || recipientText({by});
-}
-
-// Returns a reader's purpose; "" unless a share has stated it, or it follows from what the reader did.
-function purposeText({is_copy, is_certificate, purpose}) {
-  if (is_copy) return t("to copy the organisation's own records to a staff computer that lacked them, such as a new one");
-  return is_certificate ? t("to issue a certificate") : titleOf("purpose", purpose);
-}
-
-function outcomeText({is_certificate, outcome}) {
-  return is_certificate ? t("the certificate was issued") : titleOf("outcome", outcome);
-}
-
-function whoLooked(slip) {
-  const {looks, keys, key: own, visits} = slip.seen;
-  const hourly = (hour) => t("during the hour from {hour}", {hour: hourText(hour)});
-  const lookFacts = (access) => [
-    el("h2", {}, capital(whoText(access))),
-    facts([
-      [t("When"), hourly(access.hour)],
-      [t("What for"), purposeText(access)],
-      [t("What"), kindsText(access.kinds)],
-      [t("Answer"), outcomeText(access)],
-      [t("Law"), valueText("act", access.act) || t("the family's consent")],
-      [t("Number"), numberText(access.number)]
-    ])
-  ];
-  const keyRow = (key) => {
-    const title = slipText({number: key.slip}) + (key.slip === own.slip ? " (" + t("this one") + ")" : "");
-    const state = slipStateText(key);
-    return row([
-      el("b", {}, title),
-      soft(flat([titleOf("holder", key.holder), titleOf("scope", key.scope), state]).join(", "))
-    ]);
-  };
-  return [
-    heading(t("Who looked")),
-    soft(schoolOf(slip)),
-    paragraphs(
-      t("The organisation works with copies of its own records. This list does not show who looks at the copies."),
-      looks.length
-        ? t("To ask why someone looked, give the office the number shown below. The office has to answer.")
-        : t("Nobody else has looked yet, not counting visitors to links and certificates."),
-      t("Visits to your links and certificates are not listed here. They are counted separately:")
-    ),
-    buttons(button(t("Your links and certificates"), visitLinks)),
-    looks
-      .slice()
-      .sort((one, other) => other.hour - one.hour)
-      .map(lookFacts),
-    section(t("Slips of the family"), keys.map(keyRow)),
-    soft(t("Anybody who has one of these slips and its digits sees this page too.")),
-    section(t("When this slip was used"), visits.map((hour) => row(hourly(hour))).reverse()),
-    paragraphs(t("If you did not use the slip at these times, somebody has seen your 16 digits. Get new " +
-      "digits.")),
-    buttons(button(t("New digits"), to(newDigits, slip)))
   ];
 }

@@ -5,6 +5,7 @@
 
 /* global fromBase64url, hex, unhex, utf8 -- bytes.js */
 /* global flat -- elements.js */
+/* global notesIn, withNotes -- links.js */
 /* global presentStatus -- network.js */
 /* global PAGE_URL, agencyAt, ask, nodeAt, unlessRefused -- nodes.js */
 /* global withSharing, withStates -- older_node.js */
@@ -26,7 +27,7 @@ const slips = [];
 async function newSlip(seed, url, given) {
   const printedKey = await slipKey(seed);
   const statements = {name: "", school: "", child: 0, isFormer: false, hasSameDigits: false, usesManager: false, isChosen: false};
-  const answers = {state: null, seen: null, problem: null, asked: "", drawn: "", key: null, digits: "", disabling: []};
+  const answers = {state: null, seen: null, problem: null, asked: "", drawn: "", key: null, digits: "", disabling: [], links: []};
   return Object.assign(
     {seed, node: nodeAt(url), printedKey, number: await numberOf(printedKey)},
     statements,
@@ -170,6 +171,7 @@ async function loadRecords(slip, details) {
   const turn = (slip.loads += 1);
   const seen = await ask(slip.node, slip.key, "see", Object.assign({short: 1}, details || {known: slip.known}));
   const isWhole = await isWholeAfterFork(slip.node, seen.unchanged ? slip.seen : seen);
+  const notes = seen.unchanged ? null : await notesIn(slip, seen);
   if (turn < slip.loaded) return; // a later request was answered first
   Object.assign(slip, {loaded: turn, loadedAt: new Date(), known: details ? slip.known : seen.known || "", isWhole});
   Object.assign(slip, {asked: "", problem: null, staleness: null});
@@ -178,6 +180,7 @@ async function loadRecords(slip, details) {
   seen.records = flat(seen.records.map(expandRecords));
   slip.seen = withStates(withAuthors(seen));
   if (slip.isAtOlderNode) withSharing(seen);
+  slip.links = withNotes(slip, notes); // not in `seen`, which the family may save as a file
   if (slip.seen.pupil.left_on) slip.isFormer = true; // no answer ever clears this flag
   slip.school = schoolOf(slip);
   writeAddress();

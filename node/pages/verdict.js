@@ -10,7 +10,7 @@
    soleAgencyText -- records.js */
 /* global isSameName -- secrets.js */
 /* global dateText, dayText, n, t, translated, yearText -- words.js */
-/* exported laterMarksText, marksCountText, organisationsOf, verdict, yearsOf */
+/* exported laterMarksText, marksCountText, organisationsOf, shortcomings, verdict, verdictTitle, yearsOf */
 
 const FAILURES = {
   silent: n("{agency} did not answer, so its records are missing."),
@@ -140,6 +140,11 @@ function confirmedText(reading) {
   return titles.length > 1 ? t("These records are confirmed by {who}", {who}) : t("{who} confirms these records", {who});
 }
 
+function verdictTitle(reading) {
+  const [gravest] = shortcomings(reading);
+  return gravest ? gravest[0] : confirmedText(reading);
+}
+
 function samePersonText(reading) {
   return (
     partsShown(reading).length > 1 &&
@@ -171,9 +176,9 @@ function verdict(reading) {
   const missing = paragraphs(found.map(([, text]) => text));
   const onScreen = note(
     (found.length ? "wait" : "good") + " verdict screen",
-    el("strong", {}, found.length ? found[0][0] : confirmedText(reading)),
+    el("strong", {}, verdictTitle(reading)),
     missing,
-    reading.failures.some(({why}) => why === "silent") && link(t("Try again"), reading.again),
+    reading.again && reading.failures.some(({why}) => why === "silent") && link(t("Try again"), reading.again),
     howChecked(reading)
   );
   onScreen.setAttribute("role", "status");

@@ -5,8 +5,8 @@
 
 /* global WORDS -- page.py */
 /* global ledgersTitles -- nodes.js */
-/* exported BROWSERS_LANGUAGE, capital, dateText, dayOf, daysAfter, dayText, has, hourText, language, n, numberText,
-   setLanguage, t, titleOf, translated, yearText */
+/* exported BROWSERS_LANGUAGE, capital, dateText, dayOf, daysAfter, dayText, has, hourText, language, localDayText, n,
+   numberText, setLanguage, t, titleOf, translated, yearText */
 
 // "" if the browser wants a third language. Then the page takes the language of the ledger.
 const BROWSERS_LANGUAGE = (/^(en|ru)\b/.exec((navigator.language || "").toLowerCase()) || ["", ""])[1];
@@ -71,6 +71,11 @@ function dayText(day, month = "long") {
 
 function hourText(hour) {
   return dateText(new Date(hour * 3600000), {hour: "2-digit", minute: "2-digit"});
+}
+
+// Returns the day of an hour in the browser's zone, as `hourText` has it. `dayOf` is for the node's days, which are in UTC.
+function localDayText(hour) {
+  return dateText(new Date(hour * 3600000));
 }
 
 function dayOf(hour) {

@@ -11,13 +11,14 @@ const TYPE_MIN = 0.2; // the longest texts that a record can have need about a t
 // Returns a diploma's sheet, which fits on one A4 page.
 // `diploma` is {name, link, code, kind, level, fields, issuer, emblem, today}: `code` and `emblem` are the addresses of
 // pictures, and `kind` and `level` are in words. `ledger` is the answer of the issuer's node to /v1/agencies.
+// An award that does not last also has {until, host, digits, warning, isFamilys}. Only its own page can check it.
 function diplomaSheet(diploma, ledger, language) {
   const template = document.querySelector(`[data-sheet][lang=${language}]`);
   const values = sheetValues(diploma, ledger, language);
   let sheet = null;
   for (const most of AGENCIES_NAMED) {
     sheet = document.importNode(template.content.firstElementChild, true);
-    fillSheetPart(sheet, Object.assign(values, otherAgenciesOnSheet(ledger, most)));
+    fillSheetPart(sheet, Object.assign(values, otherAgenciesOnSheet(ledger, most, !diploma.until)));
     if (fitSheet(sheet) >= TYPE_READABLE) break;
   }
   sheet.querySelector("a").href = diploma.link;
@@ -38,7 +39,9 @@ function sheetValues(diploma, ledger, language) {
     town: issuer.town,
     // An agency can give an organisation any name, even that of another agency. So a sheet names both.
     agency: issuer.title && issuer.title !== issuer.registered_by && issuer.registered_by,
-    lacksEmblem: !diploma.emblem
+    lacksEmblem: !diploma.emblem,
+    until: diploma.until && inWords(diploma.until),
+    isSigned: !diploma.isFamilys
   });
 }
 
@@ -50,9 +53,9 @@ function sheetDayText(value, language) {
   return date.toLocaleDateString(language === "ru" ? "ru-RU" : "en-GB", form).replace(/\s*г\./, " года");
 }
 
-function otherAgenciesOnSheet({agency, agencies}, most) {
+function otherAgenciesOnSheet({agency, agencies}, most, isLasting) {
   const all = agencies
-    .filter(({id, urls}) => id !== agency && urls.length)
+    .filter(({id, urls}) => isLasting && id !== agency && urls.length)
     .map(({title, urls}) => ({title, address: urls[0].replace(/^https:\/\//, "") + "/check"}));
   const others = all.slice(0, most);
   return {others, hasOthers: all.length > 0, unnamed: all.length - others.length, isAlone: agencies.length === 1};

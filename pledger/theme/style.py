@@ -49,8 +49,8 @@ def icons() -> Mapping[str, str]:
 def sheet_template(language: Language) -> str:
     """Return the empty sheet of a diploma as an HTML template, which `sheet_script` fills in."""
 
-    def say(sentence: str, value: object = NO_VALUE) -> str:
-        return in_language(Sentence(sentence, value), language)
+    def say(sentence: str, value: object = NO_VALUE, **named: str) -> str:
+        return in_language(Sentence(sentence, value, **named), language)
 
     return templates(_HERE).get_template("sheet.html").render(say=say, language=lambda: language)
 

@@ -259,6 +259,15 @@ class Browser:
         """Let pages find this language as the browser's, for a while."""
         return self.beforehand(f"Object.defineProperty(navigator, 'language', {{value: '{language}'}})")
 
+    @contextmanager
+    def in_zone(self, zone: str) -> Iterator[None]:
+        """Let pages find this time zone as the computer's, for a while."""
+        self.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": zone})
+        try:
+            yield
+        finally:
+            self.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": ""})
+
     def accessibility_faults(self) -> list[str]:
         """Return what axe-core finds on the page, in light and in dark."""
         self.run(AXE)

@@ -71,6 +71,16 @@ def chromium() -> Iterator[Browser]:
     browser.quit()
 
 
+@pytest.fixture(autouse=True)
+def leave_page(request: pytest.FixtureRequest) -> Iterator[None]:
+    """An open first page goes on asking its nodes, and would complain during a later test."""
+    shared = request.getfixturevalue("chromium") if "chromium" in request.fixturenames else None
+    yield
+    if shared:
+        shared.driver.get("about:blank")
+        shared.complaints()
+
+
 @pytest.fixture
 def browser(chromium: Browser) -> Iterator[Browser]:
     """The shared browser. Its console must stay empty: the security policy complains there."""

@@ -6,8 +6,8 @@ import pytest
 
 from ledger.records.slip import format_seed
 from tests.browser.chromium import Browser
-from tests.browser.county import ABOUT, DIGITS, NAME, County, CountySlip, running_county
-from tests.browser.family_steps import DIGITS_ASKED, type_digits
+from tests.browser.county import ABOUT, DIGITS, NAME, County, CountySlip, bookmark, running_county
+from tests.browser.family_steps import DIGITS_ASKED, begin, type_digits, write_down
 
 pytestmark = pytest.mark.slow
 
@@ -71,3 +71,18 @@ def test_a_slip_that_is_not_registered_can_be_typed_again(phone: Browser, county
     phone.press("Enter the slip again", "What is printed on your slip?")
     phone.type("slip", format_seed(school.seed))
     phone.press("Continue", DIGITS_ASKED)
+
+
+def test_a_club_asks_for_its_digits_after_the_schools_have_changed(phone: Browser, county: County) -> None:
+    address = bookmark(county.slip("council"), county.slip("music"))
+    phone.open(address)
+    type_digits(phone, DIGITS, NAME)
+    begin(phone, "New digits", "Write these 16 digits on your slip")
+    assert "cross them out: they will not work" in phone.text
+    digits = write_down(phone)
+    phone.press(phone.buttons[0], NAME)
+    phone.open(address)
+    type_digits(phone, digits, NAME)
+    phone.one(".unasked button").click()
+    type_digits(phone, DIGITS, NAME)
+    phone.wait_text("Piano, Grade 7")

@@ -328,7 +328,10 @@ def test_a_restriction_says_before_and_after_that_it_disables_links(phone: Brows
     phone.press("Forbid it", "The restriction now applies")
     assert "are disabled, even those already handed out" in phone.text
     phone.press("Back", NAME)
-    assert link_warnings(phone) == ["Disabled while the restriction on showing the records applies"]
+    assert link_warnings(phone) == [
+        "A reader sees: No longer checkable",
+        "Disabled while the restriction on showing the records applies",
+    ]
     with phone.new_tab():
         assert checked(phone, address) == "No longer checkable"
     phone.press("Undo", "Undo this request?")
@@ -337,16 +340,27 @@ def test_a_restriction_says_before_and_after_that_it_disables_links(phone: Brows
         assert checked(phone, address) == NAME
     phone.press("Back", NAME)
     phone.press(LOOKED, LOOKED)
-    assert "Nobody else has looked yet, not counting visitors to links" in phone.text
+    [look] = phone.texts("[data-look]")
+    assert look.startswith("University") and look.endswith("opened once")
+    phone.press("‹ Portfolio", NAME)
     phone.press("Your links and certificates", "Your links and certificates")
     assert "opened once" in phone.text and not phone.texts("main .state")
 
 
 def test_the_list_of_links_warns_of_what_a_visitor_would_miss(phone: Browser, county: County) -> None:
     music, club = county.slip("music"), county.slip("sport")
-    partly = ["Some of the chosen records are no longer shown."]
     enter(phone, music, club)
-    make_link(phone, "University")
+    address = make_link(phone, "University")
+    county.wait_certified()
+
+    def warnings_beside_readers() -> list[str]:
+        title, *reasons = link_warnings(phone)
+        with phone.new_tab():
+            checked(phone, address)
+            assert title == f"A reader sees: {phone.one('.verdict strong').text}"
+            assert phone.missing(reasons) == []
+        return reasons
+
     enter(phone, music)
     assert link_warnings(phone) == [f"To check the part at {TITLES['sport']}, open its slip on this page."]
     enter(phone, music, club)
@@ -355,13 +369,23 @@ def test_the_list_of_links_warns_of_what_a_visitor_would_miss(phone: Browser, co
         (music, "dispute", {"record": music.records()[0], "reason": "wrong_fact"}),
     ):
         wish = slip.ask(action, details)
-        assert link_warnings(phone) == partly
+        assert warnings_beside_readers()
         slip.ask("withdraw", wish)
         assert link_warnings(phone) == []
     club.ask("end_link", {"key": club.ask("see")["links"][0]["key"]})
-    assert link_warnings(phone) == partly
+    assert warnings_beside_readers() == [f"The records at {TITLES['sport']} are no longer shown."]
     music.ask("erase", {"kinds": ["supplementary_course"], "period": ""})
-    assert link_warnings(phone) == ["None of the chosen records can be shown any more."]
+    assert warnings_beside_readers()
+
+
+def test_who_looked_is_one_list_for_all_slips(phone: Browser, county: County) -> None:
+    music, club = county.slip("music"), county.slip("sport")
+    for slip, label in ((music, "Orchestra"), (club, "Team")):
+        enter(phone, slip)
+        assert checked(phone, make_link(phone, label)) == NAME
+    enter(phone, music, club)
+    phone.press(LOOKED, LOOKED)
+    assert sorted(look.split()[0] for look in phone.texts("[data-look]")) == ["Orchestra", "Team"]
 
 
 def test_each_missing_thing_turns_the_verdict_amber_on_screen_and_on_paper(

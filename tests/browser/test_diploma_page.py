@@ -40,7 +40,8 @@ def test_holder_degree_and_verdict_are_on_the_first_screen(browser: Browser, lin
     assert browser.texts(".conferred") == [TITLE] and "Issued by Harbour Institute." in browser.text
     bottom = "return document.querySelector(arguments[0]).getBoundingClientRect().bottom"
     assert all(browser.run(bottom, part) < PHONE_HEIGHT for part in ("h1", ".conferred", ".verdict strong"))
-    assert browser.text.count("Harbour Institute") <= 3 and "15 June 2099" in browser.text
+    assert browser.texts("header .wordmark") == ["Harbour Institute"] and "15 June 2099" in browser.text
+    assert browser.one(".shrunk .diploma").is_displayed()
     browser.unfold()
     assert browser.overflow() == 0 and browser.accessibility_faults() == []
 

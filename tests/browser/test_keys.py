@@ -46,7 +46,7 @@ def test_signatures_are_those_of_the_rfc_and_no_secret_is_zero(
         assert signed == [vector["public_key"], vector["signature"]]
     share = f"return sharedSecret(random(32), unhex(arguments[0])).then(hex, {FAILURE})"
     refusals = {browser.run(share, key.hex()) for key in SMALL_ORDER_X25519}
-    assert refusals == {"OperationError" if has_curves else "strange"}
+    assert refusals == {"strange"}
     assert browser.run(IS_LOADED) != has_curves
 
 

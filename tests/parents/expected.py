@@ -1,13 +1,15 @@
 """Works out from the model what the holder of a slip must read."""
 
 import re
+from collections import Counter
 from dataclasses import dataclass
-from datetime import date
+from datetime import date, timedelta
 
 from tests.parents.model import (
     KINDS,
     Act,
     Award,
+    Ending,
     Family,
     Link,
     Objection,
@@ -18,6 +20,7 @@ from tests.parents.model import (
     Standing,
 )
 from tests.parents.phone import Row
+from tests.parents.school import AGENCY
 from tests.parents.words import Words
 
 WAITS_FOR = {
@@ -36,6 +39,7 @@ SENTENCES = {
     "restricted": "Disabled while the restriction on showing the records applies",
 }
 ASKERS = {"you": "you", "other_parent": "the other parent"}
+ENDERS = ASKERS | {"family": "the family"}
 
 
 @dataclass(frozen=True)
@@ -61,15 +65,71 @@ class Expected:
     say: Words
 
     def first_page(self) -> list[ExpectedRow]:
-        """Return a row for each request, restriction, objection and share."""
-        rows = list[ExpectedRow]()
-        for row in (self.row(act) for act in self.family.acts if not isinstance(act, Link)):
-            if row.data["state"] != "erased" or not any(row.texts[:2] == one.texts[:2] for one in rows):
-                rows.append(row)  # what both parents have had erased is listed once
-        return rows
+        """Return a row for each request, restriction, objection and share, ended ones too."""
+        acts = (act for act in self.family.acts if not isinstance(act, Link) and self.has_row(act))
+        ended = (ending for ending in self.family.endings if not isinstance(ending.act, Link))
+        return [*map(self.row, acts), *map(self._ended_row, ended)]
+
+    def has_row(self, act: Act) -> bool:
+        """Requests to erase the same records share a row, which is about the reader's own request."""
+        if not isinstance(act, Request):
+            return True
+
+        def about(request: Request) -> object:
+            return request.kinds, request.year, self.family.request_standing(request, self.reader).state
+
+        alike = [other for other in self.family.acts_of(Request) if about(other) == about(act)]
+        return act is next((other for other in alike if other.slip is self.reader), alike[0])
 
     def links(self) -> list[ExpectedRow]:
-        return [self.row(link) for link in self.family.acts_of(Link) if link.slip is self.reader]
+        live = (link for link in self.family.acts_of(Link) if link.slip is self.reader)
+        ended = (one for one in self.family.endings if one.act in self.family.links_of(self.reader))
+        return [*map(self.row, live), *map(self._ended_row, ended)]
+
+    def visits(self) -> list[ExpectedRow]:
+        """Return the rows of "Who looked" about the reader's links: one for each link and day."""
+        visits = Counter(
+            (link.label, day) for link in self.family.links_of(self.reader) for day in link.visits
+        )
+        return [
+            ExpectedRow(
+                {"look": "link"}, [label, f"{self.say.day(self._local(day))}: {self._times(count)}"], []
+            )
+            for (label, day), count in visits.items()
+        ]
+
+    def ended_by_others(self, endings: list[Ending]) -> list[str]:
+        others = (
+            one for one in endings if one.by not in (None, self.reader) and not isinstance(one.act, Link)
+        )
+        return list(map(self._ending_text, others))
+
+    def _times(self, count: int) -> str:
+        return self.say("opened {count} times", count=count) if count > 1 else self.say("opened once")
+
+    def _local(self, day: date) -> date:
+        return day + timedelta(self.family.days_ahead)
+
+    def _ended_row(self, ending: Ending) -> ExpectedRow:
+        act = ending.act
+        data = {
+            "decision": type(act).__name__.lower(),
+            "state": "ended" if isinstance(act, Share | Link) else "undone",
+        }
+        texts = [self._ending_text(ending)]
+        if isinstance(act, Link):
+            texts += [act.label, self._times(len(act.visits)) if act.visits else self.say("not opened yet")]
+        if isinstance(act, Request):
+            texts.append(f"{self.say.kinds(act.kinds)} ({self.say.years(act.year)})")
+        return ExpectedRow(data, texts, [])
+
+    def _ending_text(self, ending: Ending) -> str:
+        if ending.by is None:
+            return self.say("Ended on {day}", day=ending.day)
+        by = self._asker(ending.by)
+        verb = {Link: "Disabled", Share: "Stopped"}.get(type(ending.act), "Undone")
+        verb = "Refused" if isinstance(ending.act, Request) and by != self._asker(ending.act.slip) else verb
+        return self.say(verb + " by {who} on {day}", who=self.say(ENDERS[by]), day=self._local(ending.day))
 
     def awards(self) -> list[ExpectedRow]:
         return [self._award(award) for award in self.family.awards if award.state == "live"]
@@ -167,4 +227,6 @@ class Expected:
                 recipient = act.recipient if is_named else say("a recipient chosen by the other parent")
                 return Standing(shown, day=act.until), [recipient]
             case Link():
-                return Standing(shown, day=act.until), [act.label]
+                verdict, count = self.family.verdict(act)
+                said = say("A reader sees: {verdict}", verdict=say(verdict, count=count, who=AGENCY))
+                return Standing(shown, day=act.until), [act.label, said]

@@ -83,20 +83,61 @@ class Link:
     slip: Slip
     label: str
     until: date
+    address: str = ""
+    awards: dict[Award, str] = field(default_factory=dict)
+    """The chosen awards, each with the result that it had then."""
+    marks: dict[str, int] = field(default_factory=dict)
+    """The chosen marks, as in `Family.marks`."""
+    visits: list[date] = field(default_factory=list)
 
 
 Act = Request | Restriction | Objection | Share | Link
 
 
+class Ending(NamedTuple):
+    act: Act
+    day: date
+    by: Slip | None = None
+    """None if the calendar or the end of its slip has ended the act."""
+
+
 @dataclass
 class Family:
-    """A child's awards, the slips, and what the parents have asked for and not undone."""
+    """A child's awards, the slips, marks and visitors, and what the parents have asked for."""
 
     today: date
     slips: list[Slip] = field(default_factory=list)
     awards: list[Award] = field(default_factory=list)
     acts: list[Act] = field(default_factory=list)
     read_on: set[date] = field(default_factory=set)
+    endings: list[Ending] = field(default_factory=list)
+    marks: dict[str, int] = field(default_factory=lambda: {"Алгебра": 0})
+    """The subjects with a mark of one term, each with the number of its corrections."""
+    days_ahead: int = 0
+    """How far the day on the parents' phones is ahead of the day in UTC."""
+
+    def links_of(self, slip: Slip) -> list[Link]:
+        acts = (*self.acts, *(ending.act for ending in self.endings))
+        return [act for act in acts if isinstance(act, Link) and act.slip is slip]
+
+    def opens(self, link: Link) -> bool:
+        return link in self.acts and not self.forbids("showing")
+
+    def verdict(self, link: Link) -> tuple[str, int]:
+        """Return what the reader of a link is told, and how many of the marks that are due are not shown."""
+        if not self.opens(link):
+            return "No longer checkable", 0
+        awards = [one for one, result in link.awards.items() if self.may_show(one) and one.result == result]
+        marks = link.marks.items() & self.marks.items()
+        if not (awards or marks):
+            return "No longer valid", 0
+        if (unshown := len(self.marks) - len(marks)) > 1:
+            return "Confirmed, but {count} marks are not shown", unshown
+        if unshown:
+            return "Confirmed, but one mark is not shown", 1
+        if len(awards) < len(link.awards):
+            return "Confirmed, but some records are no longer valid", 0
+        return "{who} confirms these records", 0
 
     def acts_of[Sort: Act](self, sort: type[Sort]) -> list[Sort]:
         return [act for act in self.acts if isinstance(act, sort)]
@@ -171,11 +212,16 @@ class Family:
     def add(self, act: Act) -> None:
         if isinstance(act, Request | Restriction | Objection):
             act.asked_on = self.today
+        if isinstance(act, Link):
+            act.awards = {award: award.result for award in self.awards if self.may_show(award)}
+            act.marks = dict(self.marks)
         self.acts.append(act)
 
-    def remove(self, act: Act) -> None:
-        """Undo an act, unless it has expired."""
-        self.acts = [other for other in self.acts if other is not act]
+    def remove(self, act: Act, by: Slip | None, day: date | None = None) -> None:
+        """End an act, unless it has ended."""
+        if act in self.acts:
+            self.acts = [other for other in self.acts if other is not act]
+            self.endings = [*self.endings, Ending(act, day or self.today, by)]
 
     def print_slip(self, parent: str) -> Slip:
         """Add a slip. Once one was opened, it takes two of the staff, and replaces a single clerk's slip."""
@@ -193,7 +239,9 @@ class Family:
 
     def cancel(self, slip: Slip) -> None:
         """End a slip with its shares and links, and with the requests that are not carried out yet."""
-        self.acts = [act for act in self.acts if not (isinstance(act, Share | Link) and act.slip is slip)]
+        for act in self.acts:
+            if isinstance(act, Share | Link) and act.slip is slip:
+                self.remove(act, None)
         slip.state = "cancelled"
         slip.cancelled_on = self.today
         self._end_requests()
@@ -212,7 +260,9 @@ class Family:
     def go_to(self, day: date) -> list[Award]:
         """Let days pass, and return the awards that are destroyed."""
         self.today = day
-        self.acts = [act for act in self.acts if not isinstance(act, Share | Link) or day <= act.until]
+        for act in self.acts:
+            if isinstance(act, Share | Link) and act.until < day:
+                self.remove(act, None, act.until)
         due = [award for award in self.awards if any(on <= day for on in self.erasure_days([award]))]
         for award in due:
             award.state = "destroyed"

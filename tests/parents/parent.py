@@ -1,5 +1,6 @@
 """A parent, who goes through the page as far as a confirmation, and answers it then or later."""
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import date, timedelta
@@ -66,6 +67,14 @@ class Parent:
         self.slip: Slip | None = None
         """The slip with which the page is open."""
         self.confirmation: Confirmation | None = None
+        self._opened_on = family.today
+        self._earlier_endings = 0
+
+    def open_slip(self, slip: Slip, address: str) -> None:
+        self.phone.open_slip(address)
+        self.slip = slip
+        self._opened_on = self.family.today
+        self._earlier_endings = len(self.family.endings)
 
     @property
     def expected(self) -> Expected:
@@ -79,6 +88,12 @@ class Parent:
         self._check_rows(DECISIONS, expected.first_page())
         self._check_rows(AWARDS, expected.awards())
         self._check_rows(NOTICES, expected.notices())
+        told = [row.text.partition(": ")[0] for row in self.phone.rows("[data-ended]")]
+        since_opening = expected.ended_by_others(self.family.endings[self._earlier_endings :])
+        of_that_day = expected.ended_by_others(
+            [one for one in self.family.endings if one.day >= self._opened_on]
+        )
+        assert Counter(since_opening) <= Counter(told) <= Counter(of_that_day), self.phone.text
         destroyed = (award.title for award in self.family.awards if award.state == "destroyed")
         assert [title for title in destroyed if title in self.phone.text] == []
 
@@ -87,9 +102,10 @@ class Parent:
         self._check_rows(DECISIONS, self.expected.links())
 
     def check_who_looked(self) -> int:
-        """Check the clerk's readings and the one sign-in with this slip. Return the number of all rows."""
+        """Check the visits, the clerk's readings and the one sign-in. Return the number of looks of staff."""
         self.phone.press("Who looked", "Who looked")
-        looks = self.phone.rows("main dl")
+        self._check_rows("[data-look=link]", self.expected.visits())
+        looks = self.phone.rows("[data-look=staff]")
         readings = [look for look in looks if self.say.title("outcome", "shown") in look.text]
         assert len(readings) == len(self.family.read_on), self.phone.text
         assert self.say("What for") not in self.phone.text
@@ -254,9 +270,11 @@ class Parent:
         def basis() -> object:
             return family.forbids("showing"), [(family.may_show(award), award.result) for award in shown]
 
-        return Confirmation(
-            "Make the link", "Your link is ready", self._adding(link), basis, self.say.day(until)
-        )
+        def add() -> None:
+            link.address = phone.browser.one(".address").text
+            family.add(link)
+
+        return Confirmation("Make the link", "Your link is ready", add, basis, self.say.day(until))
 
     def disable(self, link: Link) -> Confirmation:
         self.check_links()
@@ -268,7 +286,7 @@ class Parent:
         return lambda: self.family.add(act)
 
     def _removing(self, act: Act) -> Callable[[], None]:
-        return lambda: self.family.remove(act)
+        return lambda: self.family.remove(act, self.slip)
 
     # The answer
 

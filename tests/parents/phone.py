@@ -45,7 +45,7 @@ class Row:
 class Phone:
     """Each step waits until the page is at rest, and fails if the page then shows a program's value."""
 
-    def __init__(self, language: str) -> None:
+    def __init__(self, language: str, zone: str) -> None:
         self.say = Words(language)
         self.browser = Browser(language)
         self.browser.resize(360)
@@ -54,6 +54,7 @@ class Phone:
         driver.switch_to.new_window("tab")
         self._tabs = (driver.current_window_handle, own)
         driver.switch_to.window(own)
+        driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": zone})
         self.heading = ""
         self.text = ""
         self.error = ""

@@ -79,6 +79,13 @@ class School:
     def reply(self, award: Award) -> None:
         self._clerk.type("append", "reply", f"target={self._hash(award)}", "date=today", "--pupil", PUPIL)
 
+    def give_mark(self, subject: str, corrections: int) -> None:
+        """Enter a mark of the term that the pupil has a mark of, or correct it."""
+        header = RESULTS.splitlines()[0]
+        row = f"{PUPIL};2024/2025;q1;{subject};ru5;{5 - corrections % 2};term"
+        file = self._clerk.file("marks.csv", f"{header}\n{row}\n")
+        self._clerk.type("import", file, "--yes", *(["--correct"] if corrections else []))
+
     def read(self) -> None:
         self._clerk.type("portfolio", PUPIL)
 

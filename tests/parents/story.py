@@ -1,7 +1,8 @@
-"""Draws the steps of two parents, a clerk and the calendar from a seed, and checks the pages after each."""
+"""Draws the steps of parents, readers, a clerk and the calendar from a seed, and checks the pages."""
 
 import itertools
 import random
+import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack
 from datetime import date, timedelta
@@ -11,6 +12,8 @@ from pathlib import Path
 import pytest
 
 from pledger.workspace.tasks.families.slips import Slip as PrintedSlip
+from tests.browser.chromium import Browser
+from tests.browser.family_steps import checked
 from tests.parents.model import (
     KINDS,
     Act,
@@ -32,11 +35,15 @@ from tests.support.agencies import Nodes
 STEPS_IN_A_STORY = 60
 FIRST_DAYS = (date(2027, 8, 24), date(2027, 1, 11))
 """By the seed. In August the school year ends while the first requests wait."""
+ZONES = (("UTC", 0), ("Europe/Moscow", 9), ("Asia/Vladivostok", 3))
+"""By the seed, each with the hours after noon in UTC at which all steps are taken. In the last two zones the
+next day has begun by then."""
+SUBJECTS = ("Физика", "Химия", "История", "Биология")
 EARLIER_DAYS = (date(2025, 11, 12), date(2024, 11, 12))
 STEPS = (
     *("erase", "erase", "erase", "agree", "agree", "agree", "keep", "undo", "undo", "undo", "restrict"),
     *("object_to", "object_to", "accept_change", "share", "stop_sharing", "make_link", "disable_link"),
-    *("agree_too_late", "share_too_late"),
+    *("agree_too_late", "share_too_late", "visit_link", "visit_link", "give_mark"),
     *("record", "record", "record", "correct", "withdraw", "reply", "read"),
     *("print_slip", "open_slip", "open_slip", "lose_slip", "pass_days", "pass_days", "reach_erasure"),
 )
@@ -49,10 +56,13 @@ class NothingToDo(Exception):
 
 
 class Story:
-    def __init__(self, school: School, phones: Sequence[Phone], seed: int) -> None:
+    def __init__(self, school: School, phones: Sequence[Phone], visitor: Browser, seed: int) -> None:
         self._school = school
         self._random = random.Random(seed)
-        self._family = Family(FIRST_DAYS[seed % len(FIRST_DAYS)])
+        self._visitor = visitor
+        _, hours = ZONES[seed % len(ZONES)]
+        school.clock.set_to(int(time.time()) + hours * 3600)
+        self._family = Family(FIRST_DAYS[seed % len(FIRST_DAYS)], days_ahead=int(hours > 0))
         self._parents = [
             Parent(name, phone, self._family)
             for name, phone in zip(("mother", "father"), phones, strict=True)
@@ -87,6 +97,10 @@ class Story:
             if len(self._family.slips) == 1:
                 self.print_slip()
             self.open_slip()
+        first = self._reading()[0]
+        first.confirmation = first.make_link("First College")
+        self._confirm(first)
+        self.visit_link()
 
     def _end(self) -> None:
         """Answer what is open, and wait for each erasure that is promised."""
@@ -135,24 +149,27 @@ class Story:
         return [parent for parent in self._parents if parent.slip and not parent.confirmation]
 
     def _compare(self) -> None:
-        """Bring each first page up to date in one of a parent's ways, and compare it with the model."""
+        """Bring each parent's pages up to date, in any order, and compare them with the model."""
         for parent in self._reading():
             phone = parent.phone
-            way = self._random.choice(("foreground", "links", "who looked"))
             if parent.expected.reader.state == "cancelled":
                 phone.come_back()
                 phone.browser.wait_heading(phone.say("This slip no longer works"))
                 parent.slip = None
                 continue
-            if way == "foreground":
-                phone.come_back()
-            elif way == "links":
-                parent.check_links()
-                phone.go_back()
-            else:
-                self._check_who_looked(parent)
-            assert phone.heading == NAME, phone.text
-            parent.check_first_page()
+            for check in self._random.sample(
+                (self._check_home, self._check_links, self._check_who_looked), 3
+            ):
+                check(parent)
+
+    def _check_home(self, parent: Parent) -> None:
+        parent.phone.come_back()
+        assert parent.phone.heading == NAME, parent.phone.text
+        parent.check_first_page()
+
+    def _check_links(self, parent: Parent) -> None:
+        parent.check_links()
+        parent.phone.go_back()
 
     def _check_who_looked(self, parent: Parent) -> None:
         """The list may grow only while the clerk works."""
@@ -218,13 +235,17 @@ class Story:
         threats = (self.pass_days, self.undo, self.erase, self.lose_slip, self.print_slip)
         self._ask(parent, parent.ask_to_erase(request), *threats)
 
+    def _to_answer(self) -> tuple[Parent, Request]:
+        pairs = ((one, request) for one in self._reading() for request in one.expected.to_agree())
+        return self._choose((one, request) for one, request in pairs if one.expected.has_row(request))
+
     def agree(self) -> None:
-        parent, request = self._choose((one, to) for one in self._reading() for to in one.expected.to_agree())
+        parent, request = self._to_answer()
         self._tell(f"the {parent.name} agrees to erase {request.kinds} of {request.year or 'all years'}")
         self._ask(parent, parent.agree(request), self.pass_days, partial(self._undo, [request]))
 
     def keep(self) -> None:
-        parent, request = self._choose((one, to) for one in self._reading() for to in one.expected.to_agree())
+        parent, request = self._to_answer()
         self._tell(f"the {parent.name} keeps {request.kinds} of {request.year or 'all years'}")
         self._ask(parent, parent.keep(request), partial(self._undo, [request]))
 
@@ -238,7 +259,9 @@ class Story:
         family = self._family
         pairs = itertools.product(self._reading(), acts)
         parent, act = self._choose(
-            pair for pair in pairs if family.may_undo(pair[1], pair[0].expected.reader)
+            (one, act)
+            for one, act in pairs
+            if act in family.acts and family.may_undo(act, one.expected.reader) and one.expected.has_row(act)
         )
         texts = parent.expected.row(act).texts[:2]
         self._tell(f"the {parent.name} undoes the {act.slip.parent}'s {type(act).__name__.lower()} {texts}")
@@ -302,6 +325,7 @@ class Story:
             (one, other, request)
             for one, other in itertools.permutations(self._reading(), 2)
             for request in one.expected.to_agree()
+            if one.expected.has_row(request) and other.expected.has_row(request)
         )
         self._tell(f"the {parent.name} agrees too late: the {other.name} undoes the request first")
         parent.confirmation = parent.agree(request)
@@ -330,10 +354,22 @@ class Story:
             if slip.parent == one.name and slip.state == "unopened" and not one.confirmation
         )
         self._tell(f"the {parent.name} opens the slip")
-        parent.phone.open_slip(self._printed[slip].link)
+        parent.open_slip(slip, self._printed[slip].link)
         slip.state = "open"
         slip.was_opened = True
-        parent.slip = slip
+
+    # The readers
+
+    def visit_link(self) -> None:
+        family = self._family
+        link = self._choose(link for slip in family.slips for link in family.links_of(slip))
+        verdict, count = family.verdict(link)
+        self._tell(f"{link.label} opens the link, and reads: {verdict}")
+        heading = checked(self._visitor, link.address)
+        [said] = self._visitor.texts(".verdict strong") or [heading]
+        assert said == verdict.format(count=count, who=AGENCY), self._visitor.text
+        if family.opens(link):
+            link.visits.append(family.today)
 
     # The clerk
 
@@ -390,6 +426,17 @@ class Story:
         self._tell(f"the clerk replies that {award.title} is correct")
         self._school.reply(award)
         award.replied_on = self._family.today
+        self._note_change()
+
+    def give_mark(self) -> None:
+        """Add a late mark, or correct one."""
+        if self._family.forbids("recording"):
+            raise NothingToDo
+        marks = self._family.marks
+        subject = self._choose(self._random.choice((marks, SUBJECTS)))
+        marks[subject] = marks.get(subject, -1) + 1
+        self._tell(f"the clerk {'corrects the' if marks[subject] else 'adds a'} mark in {subject}")
+        self._school.give_mark(subject, marks[subject])
         self._note_change()
 
     def read(self) -> None:
@@ -462,9 +509,11 @@ def play(seed: int, folder: Path, steps: int = STEPS_IN_A_STORY) -> list[str]:
         stack.callback(nodes.end)
         phones = list[Phone]()
         for language in ("en", "ru") if seed % 4 < 2 else ("ru", "en"):
-            phones.append(Phone(language))
+            phones.append(Phone(language, ZONES[seed % len(ZONES)][0]))
             stack.callback(phones[-1].browser.quit)
-        story = Story(School(folder, nodes, patch), phones, seed)
+        visitor = Browser()
+        stack.callback(visitor.quit)
+        story = Story(School(folder, nodes, patch), phones, visitor, seed)
         try:
             story.play(steps)
         except Exception as error:

@@ -12,6 +12,11 @@ _RUSSIAN = {english: text for said in _CATALOGUE["said"].values() for english, t
 _MONTHS = "января февраля марта апреля мая июня июля августа сентября октября ноября декабря"
 
 
+def _russian_form(count: int) -> int:
+    last = 0 if 10 < count % 100 < 20 else count % 10
+    return {1: 0, 2: 1, 3: 1, 4: 1}.get(last, 2)
+
+
 @dataclass(frozen=True)
 class Words:
     language: str
@@ -19,7 +24,8 @@ class Words:
     def __call__(self, sentence: str, **values: object) -> str:
         """Return an English sentence in this language, with its values."""
         said = {name: self.day(one) if isinstance(one, date) else one for name, one in values.items()}
-        form: str = _RUSSIAN[sentence] if self.language == "ru" else sentence
+        forms = (_RUSSIAN[sentence] if self.language == "ru" else sentence).split("~")
+        form: str = forms[_russian_form(int(str(values["count"])))] if len(forms) > 1 else forms[0]
         return form.format(**said).replace("\xa0", " ")
 
     def day(self, day: date) -> str:

@@ -18,12 +18,17 @@ from pledger.workspace.tasks.families.slips import Slip
 
 FOR_PARENTS = Sentence("For the parents")
 FOR_PUPIL = Sentence("For you in person")
+UNLISTED = Sentence(
+    "The organisation's own staff read their own copies of the records, and that is not listed."
+)
+"""The family's page has the same sentence."""
 LETTER = (
     Sentence("Your child's marks and awards: see for yourself"),
     Sentence(
         "The school keeps records of final marks, awards and attendance. With this slip you can see them on "
         "your phone, and find out who has looked at them."
     ),
+    UNLISTED,
     Sentence("1. Point your camera at the QR code below. You need a pen."),
     Sentence("2. The page shows 16 digits: write them into the boxes."),
     Sentence("3. Keep the lower half with your important documents. You can throw the upper half away."),
@@ -38,7 +43,8 @@ LETTER_TO_PUPIL = (
         "We keep records about you, such as results and awards. With this slip you can see them on your "
         "phone, and find out who has looked at them."
     ),
-    *LETTER[2:5],
+    UNLISTED,
+    *LETTER[3:6],
     Sentence(
         "Using this slip is optional, and makes no difference to how you are treated. No phone? Ask at the "
         "office."

@@ -18,6 +18,7 @@ from node.admin.repair.plan import LostDecisions, Operator, Wishes
 from node.admin.repair.recovery import check_heard
 from node.admin.repair.replicas import asked_offers, downloaded, in_scratch, unpack_replica
 from node.directory.config import Config
+from node.records.family.stored_links import link_table
 from node.records.store.access_journal import ACCESS
 from node.records.store.datakeys import KeyStore
 from node.records.store.families_to_ask import lock_pupils, pupils_to_ask
@@ -120,7 +121,7 @@ def _logged_only_there(late: Node, places: RecordPlaces) -> Iterator[Record]:
 
 def _with_lost_links(late: Node, log: Database, keys: KeyStore) -> Iterator[bytes]:
     """Yield the pupils of the links that the node lacks, or that have ended only in the replica."""
-    tables = SealedTable(log, keys, "link"), SealedTable(late.stores.database, late.stores.data_keys, "link")
+    tables = link_table(log, keys), link_table(late.stores.database, late.stores.data_keys)
     for key, until in late.stores.database.rows("SELECT key, until FROM link"):
         own = log.row("SELECT until FROM link WHERE key = ?", (key,))
         if (until >= 0) if own is None else (until < 0 <= own[0]):

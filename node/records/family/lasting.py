@@ -24,7 +24,8 @@ from node.own_log.sequencer import Sequencer
 from node.records.access.access_log import CERTIFICATE, AccessLog
 from node.records.access.portfolios import Portfolios
 from node.records.erasure.retention import Retention
-from node.records.family.links import Link, Links
+from node.records.family.links import Links
+from node.records.family.stored_links import Link
 from node.records.store.losses import Losses
 from node.records.store.record_stores import RecordStores
 from node.scheduler import Steps
@@ -70,9 +71,9 @@ class LastingLinks:
         self.access_log.note_confirmed(asked, author, disclosed, hour, basis_ref=CERTIFICATE)
         return issued
 
-    def record_of(self, key: bytes, holder: Holder, day: int) -> Record | None:
+    def record_of(self, key: bytes, holder: Holder, hour: int) -> Record | None:
         """Return the record that a lasting link shows, if it was signed with this name; count an opening."""
-        proof = self.links.answer(key, day).get("proof")
+        proof = self.links.answer(key, hour).get("proof")
         record = self.stores.held(parse_record_proof(proof.encode()).record_hash) if proof else None
         return record if record and is_signed_name(record.shown_part, *holder) else None
 

@@ -16,7 +16,6 @@ from ledger.records.requests import (
     slip_of,
 )
 from ledger.records.rights import WORKING, is_coming_of_age_slip, last_day_of, replaced_on, slip_state
-from pledger.protocol.environment import HOUR_MS
 
 
 def all_family_keys(portfolio: Portfolio) -> list[Record]:
@@ -36,12 +35,12 @@ def printed_key_state(key: bytes, held: PortfolioRecords, today: datetime.date) 
         return state_value("stolen")
     for ended, after in held.ended_keys():
         if slip_of(ended) == slip_of(slip):
-            return state_value(
-                "of_age" if is_coming_of_age_slip(after) else "ended", on=envelope_of(after).day
-            )
+            ending = envelope_of(after)
+            state = "of_age" if is_coming_of_age_slip(after) else "ended"
+            return state_value(state, on=ending.day, hour=ending.hour)
     if slip.hash in held.ended:
         opened = envelope_of(held.ended[slip.hash][1])
-        return state_value("opened", on=opened.day, hour=opened.created_ms // HOUR_MS)
+        return state_value("opened", on=opened.day, hour=opened.hour)
     match slip_state(slip, held, today):
         case "replaced":
             return state_value("ended", on=replaced_on(slip, held))
@@ -63,8 +62,7 @@ def key_value(record: Record, held: PortfolioRecords, today: datetime.date) -> d
     fields = record.fields
     slip = slip_of(record)
     state = "ended" if held.is_stolen(record) else slip_state(record, held, today)
-    keys = (key for key in held.all_keys() if key.fields["made_by"] == "family" and slip_of(key) == slip)
-    opened = min((envelope_of(key) for key in keys), key=lambda asked: asked.created_ms, default=None)
+    opened = _opening_of(slip, held)
     last = last_day_of(record.period)
     until = max(today, last) if state == "ready" else last
     return {
@@ -78,6 +76,17 @@ def key_value(record: Record, held: PortfolioRecords, today: datetime.date) -> d
         "opened_on": opened.day.isoformat() if opened else "",
         "until": "" if opened else until.isoformat(),
     }
+
+
+def opened_hour(record: Record, held: PortfolioRecords) -> int:
+    """Return the hour in which the slip of a key was first opened, or 0."""
+    opened = _opening_of(slip_of(record), held)
+    return opened.hour if opened else 0
+
+
+def _opening_of(slip: str, held: PortfolioRecords) -> Envelope | None:
+    keys = (key for key in held.all_keys() if key.fields["made_by"] == "family" and slip_of(key) == slip)
+    return min(map(envelope_of, keys), key=lambda asked: asked.created_ms, default=None)
 
 
 def waiting_value(request: Envelope, last_day: datetime.date) -> dict[str, Any]:

@@ -18,7 +18,8 @@ from ledger.records.wishes import objected_records
 from ledger.schema.record_types import is_withdrawal
 from node.records.access.portfolios import Portfolios
 from node.records.access.staff_keys import StaffKeys
-from node.records.family.links import Link, Links
+from node.records.family.links import Links
+from node.records.family.stored_links import Link
 from node.records.store.record_stores import RecordStores
 from pledger.protocol.refetch import ActSort, SuspectAct
 

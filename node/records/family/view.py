@@ -37,7 +37,7 @@ from node.records.family.mark_counts import levels_of, years_of_marks
 from node.records.family.outlook import UNDECIDED, Outlook, record_marks
 from node.records.family.record_values import RecordValues
 from node.records.family.shares import shares_of
-from node.records.family.slip_values import all_family_keys, key_value
+from node.records.family.slip_values import all_family_keys, key_value, opened_hour
 from node.records.store.access_journal import ACCESS, Visits
 from node.records.store.losses import Losses, loss_value
 from node.records.store.new_slips import is_new_slip
@@ -127,6 +127,7 @@ class FamilyView:
                 )
             ],
             "links": self.links.list_for_page(key, states, [slip_of(key)], day),
+            "ended_links": self.links.list_ended(key, held, [slip_of(key)], day),
             "shares": [share for share in shares_of(states, key, self.losses, day) if share["actions"]],
         }
 
@@ -180,9 +181,13 @@ class FamilyView:
             "about": self.about(portfolio),
             "pupil": _pupil_value(portfolio),
             "key": key_value(key, held, today),
-            "keys": [key_value(family_key, held, today) for family_key in all_family_keys(portfolio)],
+            "keys": [
+                key_value(one, held, today) | {"opened_hour": opened_hour(one, held)}
+                for one in all_family_keys(portfolio)
+            ],
             "records": (yield from listed(described, RECORDS_PER_STEP)),
             **about_decisions,
+            "undone": list(decisions.undone()),
             "looks": [
                 look_value(
                     Organisations(self.sequencer, self.stores),

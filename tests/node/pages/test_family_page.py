@@ -36,7 +36,7 @@ def script(path: str) -> str:
 
 def test_the_page_is_short(path: str) -> None:
     """Parents open the page on old phones."""
-    assert len(gzip.compress(page_at(path))) < 110_000
+    assert len(gzip.compress(page_at(path))) < 120_000
 
 
 def test_the_page_has_each_script_as_it_is_written(path: str) -> None:

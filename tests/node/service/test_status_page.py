@@ -81,7 +81,7 @@ def test_the_page_shows_each_log_with_its_months_and_cosigners_in_both_languages
         size = peer.node.own.sequencer.state.size
         assert peer.submit(peer.agency.grant("clerk")) == 200
         net.wait(10)
-        assert re.search(rf"districtthis node ?\|{size + 1}checkpoint ?\| ?\|all", look(peer)[0])
+        assert re.search(rf"districtthis node ?\|all ?\|{size + 1}checkpoint", look(peer)[0])
         for days, months in ((0, [size + 1]), (366, [])):
             hour = peer.node.own.sequencer.state.hour + 24 * days
             health = page_health(status_of(peer.node, hour), peer.node.peers)

@@ -1,16 +1,21 @@
 """Links show the records that still hold to anybody who has the link, and to nobody else."""
 
 import os
+from datetime import date
+from operator import itemgetter
 from typing import Any
 
 import pytest
 
 from ledger import codec, crypto
-from ledger.days import day_of
+from ledger.days import day_number, day_of
 from ledger.origin import Place
 from ledger.records.slip import SEALED_BYTES, name_hash, name_secret
 from ledger.schema.record_types import school_year
+from node.records.family import stored_links
 from node.records.family.links import DAYS_MAX, LINKS_MAX
+from node.records.family.stored_links import Link, link_table
+from node.scheduler import finish
 from tests.support.agencies import mark
 from tests.support.links import NAME, OF_FAMILY, LinkReader, show, terms
 from tests.support.memory_ledger import DAY, record, seed
@@ -60,6 +65,7 @@ def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
         "key": link.signer.public_key,
         "until": day_of(DAY + 30).isoformat(),
         "openings": 2,
+        "visits": [[NOW_MS // HOUR_MS, 2]],
         "by_school": 0,
         **OF_FAMILY,
         "records": [ANNA[2].hash],
@@ -97,20 +103,75 @@ def test_the_node_says_why_a_link_and_a_share_show_nothing(school: School) -> No
     assert (share["state"], share["by"], share["recipient"]) == ("restricted", "other_parent", "")
 
 
-def test_a_link_ends_on_its_day_or_when_the_family_says_so(school: School, parent: Parent) -> None:
-    """An ended link says that it has ended, and the node destroys its content within the hour."""
+def stored(school: School) -> list[Link]:
+    table = link_table(school.node.stores.database, school.node.stores.data_keys)
+    return [Link.of(*parts) for parts, _ in table.find("TRUE ORDER BY until")]
+
+
+def test_an_ended_link_loses_its_name_and_stays_in_the_list(school: School, parent: Parent) -> None:
+    hour = NOW_MS // HOUR_MS
     short, long = show(school, parent, days=1), show(school, parent)
+    assert short.marks() and long.marks() and long.marks()
     assert parent.ask("end_link", key=long.signer.public_key) == {}
-    short.now_ms = NOW_MS + 2 * MS_PER_DAY
+    parent.now_ms = short.now_ms = long.now_ms = NOW_MS + 2 * MS_PER_DAY
+    expected = {
+        long.signer.public_key: ("", "you", hour, [[hour, 2]]),
+        short.signer.public_key: (day_of(DAY + 1).isoformat(), "", 0, [[hour, 1]]),
+    }
     for _ in range(2):
-        assert long.open() == {"ended": 1, "stolen": 0}
-        school.node.records.enter_journal(NOW_MS + HOUR_MS)
-    rows = school.node.records.requests.stores.database.rows("SELECT sealed IS NULL FROM link ORDER BY until")
-    assert [bool(row[0]) for row in rows] == [True, False]
-    school.node.records.enter_journal(NOW_MS + 2 * MS_PER_DAY)
-    assert (
-        school.node.records.requests.stores.database.rows("SELECT 1 FROM link WHERE sealed IS NOT NULL") == []
-    )
+        assert long.open() == short.open() == {"ended": 1, "stolen": 0}
+        assert parent.ask("end_link", key=short.signer.public_key) == {}
+        seen = parent.see()
+        ended = {
+            one["key"]: itemgetter("day", "ended_by", "ended_hour", "visits")(one)
+            for one in seen["ended_links"]
+        }
+        assert (seen["links"], ended) == ([], expected)
+        school.node.records.enter_journal(parent.now_ms)
+    assert [link.terms.keys() for link in stored(school)] == [{"note", "is_part", "records"}] * 2
+    assert parent.ask("link", **OF_FAMILY, **terms(short.secret, days=9)) == "node.unreadable"
+    finish(school.node.records.requests.links.clear(day_number(date(2030, 8, 31))))
+    assert len(stored(school)) == 2
+    finish(school.node.records.requests.links.clear(day_number(date(2030, 9, 1))))
+    assert stored(school) == []
+
+
+def test_only_the_newest_ended_links_are_kept(
+    school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(stored_links, "ENDED_MAX", 2)
+    keys = [show(school, parent).signer.public_key for _ in range(3)]
+    for key in keys:
+        parent.ask("end_link", key=key)
+        finish(school.node.records.requests.links.clear(DAY))
+    assert {one["key"] for one in parent.see()["ended_links"]} == set(keys[1:])
+
+
+def test_a_flood_of_visits_adds_no_row_and_nothing_open(
+    school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(stored_links, "VISITED_HOURS_MAX", 2)
+    link = show(school, parent)
+    query = "SELECT key, owner, until, openings, data_key, length(sealed) FROM link"
+    before = school.node.stores.database.rows(query), school.node.own.sequencer.state.size
+    for hour in (0, 1, 2):
+        link.now_ms = parent.now_ms = NOW_MS + hour * HOUR_MS
+        assert all(link.marks() for _ in range(5))
+    [(*columns, length)] = school.node.stores.database.rows(query)
+    assert tuple(columns) == before[0][0][:-1] and length - before[0][0][-1] <= 64
+    assert school.node.own.sequencer.state.size == before[1]
+    [told] = parent.see()["links"]
+    assert (told["openings"], told["visits"]) == (15, [[NOW_MS // HOUR_MS + hour, 5] for hour in (1, 2)])
+
+
+def test_a_slip_gets_the_readers_answer_of_its_own_link_without_a_visit(school: School) -> None:
+    mother, father = two_parents(school)
+    link = show(school, mother)
+    key = link.signer.public_key
+    assert mother.ask("preview", link=key) == link.open()
+    assert mother.see()["links"][0]["openings"] == 1
+    assert father.ask("preview", link=key) == "node.unreadable"
+    assert mother.ask("preview", link=key, records=b"") == "node.malformed"
 
 
 def test_what_ends_a_record_ends_it_in_every_link(school: School, parent: Parent) -> None:

@@ -194,7 +194,9 @@ def test_whoever_has_a_slip_is_told_its_state_before_any_digits(office: OfficeSt
         answer = replace(slip, own=None).ask("slip_state")
         assert isinstance(answer, dict), answer
         assert (answer["on"], answer["until"], answer["school"]) == (day, until, "school-1")
-        assert answer["hour"] == (NOW_MS // HOUR_MS if answer["state"] == "opened" else 0)
+        assert answer["hour"] == (
+            NOW_MS // HOUR_MS if answer["state"] in ("opened", "ended", "of_age") else 0
+        )
         return str(answer["state"])
 
     today, mother = "2026-09-04", school.print_slip("anna", "mother")

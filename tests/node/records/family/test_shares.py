@@ -85,10 +85,11 @@ def test_a_withdrawn_number_is_dead_and_whoever_saw_something_destroys_notes(reg
     share = {"record": consent, "by": "you", "turn": "", "kinds": ["subject_result"]}
     share |= {"recipient": "sport", "purpose": "admission"}
     active = {"state": "active", "day": "2026-12-31", "actions": ["undo"], "ended": "", "keeping": []}
-    assert parent.see()["shares"] == [share | active]
+    assert parent.see()["shares"] == [share | active | {"ended_by": "", "ended_hour": 0}]
     assert isinstance(parent.ask("withdraw", record=consent), dict)
     assert clerk.ask() == {"ended": "2026-09-04"} and late.ask() == "node.unreadable"
     ended = {"state": "ended", "day": "2026-09-04", "actions": [], "ended": "2026-09-04"}
+    ended |= {"ended_by": "you", "ended_hour": NOW_MS // HOUR_MS}
     assert parent.see()["shares"] == [share | ended | {"keeping": [["clerk", "school-1"]]}]
     kept_back = [
         region.school.node.records.enter_journal(NOW_MS + hour * HOUR_MS).kept_back for hour in (1, 2)
