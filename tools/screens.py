@@ -84,10 +84,11 @@ class SampleFamily:
         """Open the first page, with the records of all organisations."""
         open_portfolio(self.browser, self.portfolio, self.name)
 
-    def make_link(self) -> str:
+    def make_link(self, label: str = "") -> str:
         """Go from the first page to a new link to all records, and return its address."""
         self.browser.press(self.say("Share or print"), self.say("What do you want to show?"))
         self.browser.choose(self.say("All results and achievements"))
+        self.browser.type("label", label)
         self.browser.press(self.say("Make the link"), self.say("Your link is ready"))
         return self.browser.one(".address").text
 
