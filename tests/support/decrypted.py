@@ -30,9 +30,11 @@ def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
                 }
     with contextlib.closing(sqlite3.connect(data / "log.db")) as database:
         for table in _tables_with(database, "data_key"):
-            for number, sealed in database.execute(f"SELECT data_key, sealed FROM {table} WHERE data_key"):
+            column = "sealed_nonce" if table in _tables_with(database, "sealed_nonce") else "NULL"
+            query = f"SELECT data_key, {column}, sealed FROM {table} WHERE data_key"
+            for number, nonce, sealed in database.execute(query):
                 key = data_keys.get(number, bytes(32))
-                for opened in (*_tried([key], bytes(24) + sealed), *_tried([key], sealed)):
+                for opened in (*_tried([key], (nonce or bytes(24)) + sealed), *_tried([key], sealed)):
                     yield opened
                     if table == "record":
                         body = split_body(opened)

@@ -333,9 +333,9 @@ def test_a_link_outlives_a_year_and_tells_its_endings_apart(institute: Institute
     assert "EXPIRED" in institute.verify(licence, 8)
     for number, headline in (("bruno", "REPLACED"), ("carla", "WITHDRAWN")):
         unchanged = {"is_unchanged": 1} if number == "bruno" else {}
-        assert (
-            institute.shown(rows[number]) == {"ended": 1, "stolen": 0, "fate": headline.lower()} | unchanged
-        )
+        shown = institute.shown(rows[number])
+        assert shown.pop("issuer")["telephone"] and shown.pop("emblem") == ""
+        assert shown == {"ended": 1, "stolen": 0, "fate": headline.lower()} | unchanged
         assert headline in institute.verify(rows[number], 8)
         assert headline in institute.verify(files[number], 8)
 
