@@ -1,22 +1,24 @@
-"""Ed25519 cosignatures (C2SP tlog-cosignature v1.0.1, type 04): a witness confirms a checkpoint, with time.
+"""Cosignatures (C2SP tlog-cosignature): a witness confirms a checkpoint, with time.
 
-    signed message:   cosignature/v1 LF   time <POSIX seconds> LF   <the checkpoint's whole text>
-    line's payload:   key id[4] ‖ timestamp u64 ‖ signature[64]
+    line's payload:   key id[4] ‖ timestamp u64 ‖ signature
+    type 04 signs:    cosignature/v1 LF   time <POSIX seconds> LF   <the checkpoint's whole text>
+    type 06 signs:    subtree/v1 LF 00 ‖ witness's name ‖ timestamp u64 ‖ origin ‖ 0 u64 ‖ size u64 ‖ root
 
-The message does not name the witness, so each key belongs to a single witness and signs nothing else. Type 06
-(ML-DSA-44) is not supported: it needs a second library, and does not cover the extension lines of a
-checkpoint.
+Type 04 is Ed25519. Its message does not name the witness, so each key belongs to a single witness and signs
+nothing else. Type 06 is ML-DSA-44, which is only checked here. Its name and origin each follow their length
+in one byte. It does not cover a checkpoint's extension lines, which no ledger allows.
 """
 
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import lru_cache
 
-from ledger.crypto import SIGNATURE_BYTES, Signer, is_signature
+from ledger.crypto import ML_DSA_SIGNATURE_BYTES, SIGNATURE_BYTES, Signer, is_ml_dsa_signature, is_signature
 from ledger.errors import Malformed, VerificationError
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import (
     TYPE_COSIGNATURE,
+    TYPE_ML_DSA,
     KeyName,
     Note,
     NoteVerifier,
@@ -27,6 +29,11 @@ from ledger.tlog.note import (
 )
 
 TIMESTAMP_BYTES = 8
+
+WITNESS_TYPES = {TYPE_COSIGNATURE: SIGNATURE_BYTES, TYPE_ML_DSA: ML_DSA_SIGNATURE_BYTES}
+"""The types of witnesses' keys, each with the length of its signatures."""
+
+_NAME_BYTES_MAX = 255
 
 CHECKED_KEPT = 4096
 """Size of the cache of checked signatures. A line is checked when it arrives, and again when it is counted;
@@ -59,7 +66,7 @@ def check_cosignature(checkpoint_text: str, line: SignatureLine, verifier: NoteV
     judges whether the time is plausible.
     """
     parse_checkpoint(checkpoint_text)
-    if verifier.type != TYPE_COSIGNATURE:
+    if verifier.type not in WITNESS_TYPES:
         raise Malformed("key {verifier} is not a witness key", repr(verifier.name))
     if (line.name, line.key_id) != (verifier.name, verifier.key_id):
         raise VerificationError(
@@ -69,9 +76,9 @@ def check_cosignature(checkpoint_text: str, line: SignatureLine, verifier: NoteV
         )
     timestamp = cosignature_time(line)
     signature = line.signature[TIMESTAMP_BYTES:]
-    if not line.is_canonical or len(signature) != SIGNATURE_BYTES or timestamp > TIMESTAMP_MAX:
+    if not line.is_canonical or len(signature) != WITNESS_TYPES[verifier.type] or timestamp > TIMESTAMP_MAX:
         raise VerificationError("cosignature of {line} is malformed", repr(line.name))
-    if not _is_signature(verifier.public_key, _message(checkpoint_text, timestamp), signature):
+    if not _has_signed(verifier, checkpoint_text, timestamp, signature):
         raise VerificationError("cosignature of {line} is invalid", repr(line.name))
     return timestamp
 
@@ -99,6 +106,18 @@ def cosigners(note: Note, witnesses: Mapping[KeyName, NoteVerifier]) -> dict[Key
 
 
 _is_signature = lru_cache(maxsize=CHECKED_KEPT)(is_signature)
+
+
+def _has_signed(witness: NoteVerifier, checkpoint_text: str, timestamp: int, signature: bytes) -> bool:
+    if witness.type == TYPE_COSIGNATURE:
+        return _is_signature(witness.public_key, _message(checkpoint_text, timestamp), signature)
+    checkpoint = parse_checkpoint(checkpoint_text)
+    name, origin = witness.name.encode(), checkpoint.origin.encode()
+    if max(len(name), len(origin)) > _NAME_BYTES_MAX:
+        return False
+    cosigner = bytes([len(name)]) + name + timestamp.to_bytes(TIMESTAMP_BYTES)
+    subtree = bytes([len(origin)]) + origin + bytes(8) + checkpoint.size.to_bytes(8) + checkpoint.root
+    return is_ml_dsa_signature(witness.public_key, b"subtree/v1\n\0" + cosigner + subtree, signature)
 
 
 def _message(checkpoint_text: str, timestamp: int) -> bytes:

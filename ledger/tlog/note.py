@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from hashlib import sha256
 
-from ledger.crypto import KEY_BYTES, Signer, is_signature
+from ledger.crypto import KEY_BYTES, ML_DSA_KEY_BYTES, Signer, is_signature
 from ledger.errors import Malformed, VerificationError
 
 NOTE_BYTES_MAX = 1024 * 1024
@@ -40,8 +40,8 @@ again."""
 _CACHED_LINE_CHARS = 512
 """Longer lines are not cached: a stranger could fill the cache with lines as long as a whole note."""
 
-VKEY_CHARACTERS_MAX = 1_024
-"""Longest verifier key. An Ed25519 key takes 54 characters beside the name."""
+VKEY_CHARACTERS_MAX = 2_048
+"""Longest verifier key. Beside the name, an Ed25519 key takes 54 characters, and an ML-DSA-44 key 1,762."""
 
 KEY_ID_BYTES = 4
 
@@ -54,6 +54,10 @@ TYPE_ED25519 = 1
 TYPE_COSIGNATURE = 4
 """An Ed25519 cosignature with a timestamp: `ledger.tlog.cosignature`."""
 
+TYPE_ML_DSA = 6
+"""An ML-DSA-44 cosignature with a timestamp. Only witnesses outside a ledger make these."""
+
+_KEY_BYTES = {TYPE_ED25519: KEY_BYTES, TYPE_COSIGNATURE: KEY_BYTES, TYPE_ML_DSA: ML_DSA_KEY_BYTES}
 _LINE_START = "\N{EM DASH} "
 _CONTROL = re.compile(r"[\x00-\x1f]")
 _CONTROL_BUT_NEWLINE = re.compile(r"[\x00-\x09\x0b-\x1f]")
@@ -75,18 +79,18 @@ class NoteVerifier:
 
     def __post_init__(self) -> None:
         check_name(self.name)
-        if self.type not in (TYPE_ED25519, TYPE_COSIGNATURE):
+        if self.type not in _KEY_BYTES:
             raise Malformed(
-                "key {value} has the unsupported type {type}: expected 1 or 4 (Ed25519)",
+                "key {value} has the unsupported type {type}: expected 1 or 4 (Ed25519), or 6 (ML-DSA-44)",
                 value=repr(self.name),
                 type=self.type,
             )
-        if len(self.public_key) != KEY_BYTES:
+        if len(self.public_key) != _KEY_BYTES[self.type]:
             raise Malformed(
                 "key {value} has {size} bytes, expected {wanted}",
                 value=repr(self.name),
                 size=len(self.public_key),
-                wanted=KEY_BYTES,
+                wanted=_KEY_BYTES[self.type],
             )
         hashed = sha256(self.name.encode() + b"\n" + bytes([self.type]) + self.public_key)
         object.__setattr__(self, "key_id", hashed.digest()[:KEY_ID_BYTES])
@@ -300,7 +304,9 @@ def decode_base64(text: str) -> bytes:
 def _key_parts(key: str) -> Sequence[str]:
     """Return name, key id and base64 of a verifier key. The base64 may contain plus signs too."""
     parts = key.split("+", 2)
-    if len(key) > VKEY_CHARACTERS_MAX or len(parts) != 3:
+    if len(key) > VKEY_CHARACTERS_MAX:
+        raise Malformed("invalid verifier key: it has more than {most} characters", VKEY_CHARACTERS_MAX)
+    if len(parts) != 3:
         raise Malformed("invalid verifier key: expected name+hhhhhhhh+base64")
     check_name(parts[0])
     if not _KEY_ID.fullmatch(parts[1]):

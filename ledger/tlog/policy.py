@@ -15,8 +15,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ledger.errors import Malformed
-from ledger.tlog.cosignature import cosigners
-from ledger.tlog.note import TYPE_COSIGNATURE, KeyName, Note, NoteVerifier, named, parse_vkey
+from ledger.tlog.cosignature import WITNESS_TYPES, cosigners
+from ledger.tlog.note import KeyName, Note, NoteVerifier, named, parse_vkey
 
 LINES_MAX = 5000
 """Most lines of a policy: a log and a witness for each of a thousand agencies, with groups and some
@@ -99,7 +99,7 @@ class _PolicyParser:
             case ["witness", name, vkey, *urls] if len(urls) <= 1:
                 self._define(name)
                 verifier = self._new_key(vkey)
-                if verifier.type != TYPE_COSIGNATURE:
+                if verifier.type not in WITNESS_TYPES:
                     raise Malformed("the key of witness {name} is not a cosignature key", name)
                 self.witnesses[name] = verifier
                 if urls:
