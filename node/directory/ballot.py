@@ -18,6 +18,7 @@ from ledger.governance.roster import (
     signing_text,
     voters,
 )
+from ledger.origin import root_key_name
 from ledger.tlog import note
 from pledger.base.files import PUBLIC_MODE, is_file, make_folder, read_file, replace_files
 
@@ -33,6 +34,13 @@ class Ballot:
     draft: Roster
     votes: Mapping[str, str] = field(default_factory=dict)
     """Name of a key that may vote, to its signature line."""
+    leavers: Mapping[str, str] = field(default_factory=dict)
+    """The same for an agency that proposes to leave. It has no vote on that."""
+
+    @property
+    def signers(self) -> set[str]:
+        """The names of all keys that have signed the draft."""
+        return {*self.votes, *self.leavers}
 
     @property
     def needed(self) -> int:
@@ -49,13 +57,25 @@ class Ballot:
         """The votes as a signed note. There must be at least one vote."""
         return note.format_note(signing_text(self.draft), sorted(self.votes.values()))
 
+    @property
+    def shown_note(self) -> bytes:
+        """The signatures of all `signers` as a signed note. There must be at least one."""
+        lines = [*self.votes.values(), *self.leavers.values()]
+        return note.format_note(signing_text(self.draft), sorted(lines))
+
     def with_votes(self, raw: bytes) -> Ballot:
         """Return the ballot plus the valid votes in the untrusted signature file ``raw``; ignore the rest."""
         text, lines = signed_lines(self.before, raw)
         if text != signing_text(self.draft):
             return self
         names = voters(self.before, self.draft)[0]
-        return replace(self, votes={name: lines[name] for name in names if name in lines} | dict(self.votes))
+        dropped = self.before.agencies.keys() - self.draft.agencies.keys()
+        leaving = {root_key_name(self.before.ledger, agency) for agency in dropped}.difference(names)
+        return replace(
+            self,
+            votes={name: lines[name] for name in names if name in lines} | dict(self.votes),
+            leavers={name: lines[name] for name in leaving if name in lines} | dict(self.leavers),
+        )
 
 
 def signed_lines(before: Roster, raw: bytes) -> tuple[str, dict[str, str]]:
@@ -81,11 +101,11 @@ def load_ballot(directory: Path, rosters: Sequence[Roster]) -> Ballot | None:
         return None
     ballot = Ballot(before=rosters[-1], draft=draft)
     ballot = ballot.with_votes(read_file(directory / VOTES_FILE, bytes_max=note.NOTE_BYTES_MAX))
-    return ballot if ballot.votes else None
+    return ballot if ballot.signers else None
 
 
 def save_ballot(directory: Path, ballot: Ballot) -> None:
     """Write a ballot into an agency's directory, in place of an earlier ballot."""
     make_folder((directory / DRAFT_FILE).parent)
-    files = {directory / DRAFT_FILE: ballot.draft.raw, directory / VOTES_FILE: ballot.signed_note}
+    files = {directory / DRAFT_FILE: ballot.draft.raw, directory / VOTES_FILE: ballot.shown_note}
     replace_files(files, mode=PUBLIC_MODE)

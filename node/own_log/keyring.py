@@ -7,10 +7,11 @@ log ends before or after the new card. Sealing and system secrets stay for ever,
 to them must still be decrypted.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 
 from ledger.crypto import SigningKey
-from ledger.errors import Conflict
+from ledger.errors import Conflict, LedgerError
 from ledger.governance.public_records import Card
 from node.own_log.sequencer import SequencerKeys
 from pledger.base.keyfile import SEALING, public_key_of, use_of
@@ -19,8 +20,15 @@ from pledger.base.keyfile import SEALING, public_key_of, use_of
 class Keyring:
     """The secret keys of a node, by use and public key."""
 
-    def __init__(self, secrets: Mapping[str, bytes]) -> None:
-        """Index ``secrets``, the named secrets of a key file, by use and public key."""
+    def __init__(
+        self, secrets: Mapping[str, bytes], read_again: Callable[[], Mapping[str, bytes]] = dict
+    ) -> None:
+        """Index ``secrets``, the named secrets of a key file, by use and public key.
+
+        ``read_again`` unlocks the file anew, for a card with keys that a command has added to it.
+        """
+        self._read_again = read_again
+        self._read_for: Card | None = None
         self._seeds: dict[tuple[str, bytes], bytes] = {}
         self._first = secrets
         self.add(secrets)
@@ -74,8 +82,12 @@ class Keyring:
     def check_card(self, card: Card) -> None:
         """Raise `Conflict` if the node lacks the secret of a public key on a new card of the agency.
 
-        After this card the node could write nothing.
+        After this card the node could write nothing. Only a card that the root key has signed comes here.
         """
+        if self.missing_keys(card) and card != self._read_for:
+            self._read_for = card  # once, because unlocking costs time and memory
+            with suppress(LedgerError):  # the file may have a new passphrase
+                self.add(self._read_again())
         if missing := self.missing_keys(card):
             raise Conflict(
                 "card {number} lists a new {lacking} key that this node has not loaded: restart the node so "

@@ -19,14 +19,15 @@ from ledger import codec
 from ledger.crypto import Signer, check_signature
 from ledger.errors import Malformed, VerificationError
 from ledger.governance.names import check_title
-from ledger.governance.roster import Roster, check_url
+from ledger.governance.roster import ROSTER_BYTES_MAX, Roster, check_url
 from ledger.origin import check_name
 from pledger.protocol.check_code import format_code
-from pledger.protocol.messages import MSGPACK, PROBLEM_BYTES_MAX, TEXT, Procedure, Request, check_answer
+from pledger.protocol.messages import JSON, MSGPACK, PROBLEM_BYTES_MAX, TEXT, Procedure, Request, check_answer
 
 JOIN_PATH = "/v1/join"
 APPLICANT_PATH = "/v1/applicant"
 VOTES_PATH = "/v1/votes"
+DRAFT_PATH = "/v1/draft"
 JOIN_BYTES_MAX = 1200
 """Longest request: the longest title and address take some 800 bytes."""
 JOIN_DAYS = 14
@@ -163,6 +164,15 @@ def fetch_votes() -> Procedure[bytes | None]:
     )
     if response.status == 404:
         return None
+    check_answer(response)
+    return response.body
+
+
+def fetch_draft() -> Procedure[bytes]:
+    """Return the unchecked draft for which a node holds votes."""
+    response = yield Request(
+        method="GET", path=DRAFT_PATH, answer_bytes_max=ROSTER_BYTES_MAX, media_type=JSON
+    )
     check_answer(response)
     return response.body
 

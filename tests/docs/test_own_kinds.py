@@ -91,7 +91,7 @@ def test_the_guide_leads_to_a_verified_award_and_a_second_kind(tmp_path: Path) -
     person = Newcomer(tmp_path / "home", "en")
     answers = person.answers | {
         "Has the person been given this notice": lambda _: "y",
-        "Vote for this roster?": lambda _: "y",
+        "Vote for version 2": lambda _: "y",
         "Add these kinds of records": lambda _: "y",
     }
     with usual_ports(), terminal(tmp_path, "en", answers, person.secrets) as shell:

@@ -10,20 +10,11 @@ import click
 
 from cli.commands.agency.agency_prompts import (
     lack_of_node_passphrase,
-    lack_of_root_key,
-    sign_command,
-    unlock_agency_root,
     warn_of_ending_rights,
 )
 from cli.commands.agency.new_agency import ask_networks, ask_school_details, network_lacks
 from cli.commands.agency.registrar_prompts import unlock_with_schools
-from cli.commands.agency.roster_text import (
-    ballot_lines,
-    ballot_value,
-    describe_changes,
-    describe_members,
-    voters_text,
-)
+from cli.commands.agency.voting import Voting, cast_vote, preview_of
 from cli.terminal import output
 from cli.terminal.lacks import Lack, check_complete, lack_of_yes
 from cli.terminal.options import (
@@ -52,7 +43,6 @@ from ledger.schema.vocabulary import Scope, UnitDetails
 from ledger.tlog.proof import parse_proof
 from node.admin.membership import admit_applicants
 from node.admin.membership.founding import FIRST_ROLE, end_of_school_year
-from node.admin.membership.roster_votes import vote_as_agency
 from node.admin.reach.local_address import command_url
 from node.admin.staff.grants import (
     ALL_KINDS,
@@ -65,7 +55,7 @@ from node.directory.config import Config, is_url, load_config
 from node.directory.networks import closed_network
 from node.directory.rosters import load_rosters
 from node.service.file_inventory import ROOT_KEY_FILE
-from pledger.base.files import PUBLIC_MODE, create_file, free_name, is_present
+from pledger.base.files import is_present
 from pledger.base.system import as_typed
 from pledger.client.networks import is_on_loopback
 from pledger.errors import Usage
@@ -191,16 +181,6 @@ class _Rights:
     telephone: str | None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Voting:
-    """The options of ``pledger admit`` that apply to a vote on new agencies."""
-
-    root_key_file: Path | None
-    networks: Sequence[str]
-    target: Path | None
-    may_overrule: bool
-
-
 @command(
     "admit",
     "pledger admit CODE --role clerk --until LAST_DAY",
@@ -249,7 +229,10 @@ def admit(
     """
     if typed["target"]:
         refuse_options(["root_key_file", "root_passphrase_file", "may_overrule"], "-o")
-    voting = {name: typed.pop(name) for name in ("root_key_file", "networks", "target", "may_overrule")}
+    networks = typed.pop("networks")
+    given = {name: typed.pop(name) for name in ("root_key_file", "target", "may_overrule")}
+    voting = Voting(**given, root_passphrase_file=root_passphrase_file, yes=yes)
+    is_vote = any((networks, *given.values()))
     codes = list(dict.fromkeys(map(parse_code, codes)))
     config = load_config(directory)
     rights = _Rights(**typed)
@@ -260,16 +243,15 @@ def admit(
             "the check code that was read out to you. An organisation's first grant also needs --title. A "
             "vote on agencies needs the root key and its passphrase, and no --role or --until"
         )
-        is_vote = any(voting.values()) or root_passphrase_file is not None
         staff_lacks = _staff_lacks(config, rights, passphrase_file, yes=yes)
-        vote_lacks = _vote_lacks(config, _Voting(**voting), root_passphrase_file, yes=yes)
-        check_complete([Lack(["CODE"], text, is_asked=False), *(vote_lacks if is_vote else staff_lacks)])
+        lacks = voting.lacks(config) if is_vote or root_passphrase_file else staff_lacks
+        check_complete([Lack(["CODE"], text, is_asked=False), *lacks])
     requests = [
         admit_applicants.find_request(config, url, code, now().date(), is_staff=is_staff) for code in codes
     ]
     if not is_staff and not isinstance(requests[0].applicant, NewStaff):
-        _admit_agencies(config, url, requests, _Voting(**voting), root_passphrase_file, yes=yes)
-    elif any(voting.values()):
+        _admit_agencies(config, url, requests, voting, networks)
+    elif is_vote:
         raise Usage("--root-key, --network, -o and --overrule are for agencies, and not for staff")
     else:
         _admit_staff(config, url, requests, rights, passphrase_file, yes=yes)
@@ -285,15 +267,6 @@ def _staff_lacks(
         yield Lack(["--until", "LAST_DAY"], text)
     yield from lack_of_yes(yes=yes)
     yield from lack_of_node_passphrase(config.directory, passphrase_file)
-
-
-def _vote_lacks(
-    config: Config, voting: _Voting, root_passphrase_file: Path | None, *, yes: bool
-) -> Iterator[Lack]:
-    if voting.target is None:
-        yield from lack_of_yes(yes=yes)
-        has_file = voting.root_key_file is not None or is_present(config.directory / ROOT_KEY_FILE)
-        yield from lack_of_root_key(has_file=has_file, root_passphrase_file=root_passphrase_file)
 
 
 def _admit_staff(
@@ -407,45 +380,15 @@ def _rights_text(scope: Scope, until: datetime.date) -> str:
 
 
 def _admit_agencies(
-    config: Config,
-    url: str,
-    requests: Sequence[JoinRequest],
-    voting: _Voting,
-    root_passphrase_file: Path | None,
-    *,
-    yes: bool,
+    config: Config, url: str, requests: Sequence[JoinRequest], voting: Voting, typed_networks: Sequence[str]
 ) -> None:
-    """Show the next roster, ask for confirmation, and vote with the root key."""
+    """Vote for the roster with the new agencies, and let the node connect to their networks."""
     plan = admit_applicants.plan_admission(config, requests)
-    before = plan.ballot.before
-    draft = plan.ballot.draft
     urls = [request.applicant.url for request in requests if isinstance(request.applicant, NewMember)]
-    known = list(dict.fromkeys([*config.networks, *parse_networks(voting.networks)]))
-    vote_lacks = _vote_lacks(config, voting, root_passphrase_file, yes=yes)
-    changes = list(describe_changes(before, draft))
-    check_complete(
-        [*network_lacks(config.url, urls, known), *vote_lacks], preview=[*changes, *_warnings(plan)]
-    )
+    known = list(dict.fromkeys([*config.networks, *parse_networks(typed_networks)]))
+    check_complete([*network_lacks(config.url, urls, known), *voting.lacks(config)], preview=preview_of(plan))
     networks = ask_networks(config.url, urls, known)
-    output.remark_parts(*changes, *describe_members(draft), *_warnings(plan))
-    if voting.target is None:
-        check_wanted(say("Vote for version {version} of the roster?", draft.version), yes=yes)
-        root = unlock_agency_root(config.directory, voting.root_key_file, root_passphrase_file)
-        vote = vote_as_agency(draft, draft.ledger, config, root, may_overrule=voting.may_overrule)
-        ballot = admit_applicants.cast_votes(config, plan.ballot, [vote.signed_note])
-        if ballot.is_carried:
-            admit_applicants.wait_for_roster(url, draft.version)
-        output.show(ballot_value(ballot), *ballot_lines(ballot))
-    else:
-        create_file(voting.target, draft.raw, mode=PUBLIC_MODE)
-        here = dir_words(config.directory)
-        signed = free_name(Path("vote.sig"))
-        post = as_typed(["pledger", "agency", "post", voting.target, signed])
-        output.show(
-            {"draft": str(voting.target), "version": draft.version},
-            say("Next: {command}", sign_command(voting.target, signed, config.directory)),
-            say("Then: {command}", post + here),
-        )
+    cast_vote(config, plan, voting, url)
     if networks != list(config.networks):
         admit_applicants.open_networks(config, networks)
         output.remark(
@@ -454,25 +397,6 @@ def _admit_agencies(
                 "network."
             )
         )
-
-
-def _warnings(plan: admit_applicants.AdmissionPlan) -> list[str]:
-    """Return the warnings for a voter: votes for a competing draft, and a quorum that needs every agency."""
-    draft = plan.ballot.draft
-    lines = []
-    if plan.other_voters:
-        lines.append(
-            say(
-                "Warning: {voters} voted for another draft of this roster version. All agencies have to "
-                "admit the same check codes, and your key signs only one draft.",
-                voters_text(plan.ballot.before, plan.other_voters),
-            )
-        )
-    if draft.quorum == len(draft.agencies):
-        lines.append(
-            say("With fewer than four agencies, no new entry can be certified while any node is offline.")
-        )
-    return lines
 
 
 COMMANDS = [invite, admit]

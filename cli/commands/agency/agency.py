@@ -55,9 +55,10 @@ from node.admin.folder.cards import (
     sign_card,
 )
 from node.admin.folder.foreign_cards import find_foreign_cards
-from node.admin.folder.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
+from node.admin.folder.keys import ROTATED, apply_passphrase_change, plan_passphrase_change
+from node.admin.folder.new_address import try_address
 from node.admin.folder.setup import ChosenPassphrases, make_agency
-from node.directory.config import load_config
+from node.directory.config import load_config, parse_config
 from node.directory.own_cards import note_own_cards
 from node.directory.rosters import load_rosters
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
@@ -68,6 +69,7 @@ from pledger.base.keyfile import (
 )
 from pledger.errors import Usage
 from pledger.i18n import say
+from pledger.protocol.node_name import NodeName
 
 
 @command(
@@ -176,7 +178,7 @@ def passphrase(
 @command(
     "card",
     "pledger agency card --url https://new.example --root-key /media/stick/root.key",
-    "pledger agency card --rotate witness --rotate node -o card.draft",
+    "pledger agency card --rotate witness --rotate node --root-key /media/stick/root.key",
 )
 @click.option(
     "--rotate", multiple=True, type=click.Choice(ROTATED), help="Which of the agency's keys to replace."
@@ -192,6 +194,9 @@ def passphrase(
 )
 @click.option("--url", "urls", multiple=True, help="The node's new URL.")
 @click.option("--listen", help="The new address and port to bind; only with --url and --root-key.")
+@click.option(
+    "--untried", "is_untried", is_flag=True, help="Sign a new URL even if it does not answer this machine."
+)
 @click.option(
     "-o", "target", type=OUTPUT_FILE, help="Write the draft to this file, for `pledger agency sign`."
 )
@@ -212,31 +217,29 @@ def card(
     void_from: TypedPlace | None,
     urls: Sequence[str],
     listen: str | None,
+    is_untried: bool,
     target: Path | None,
     key_file: Path | None,
     directory: Path,
     passphrase_file: Path | None,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Draft the agency's next card (its certificate of keys and addresses).
+    """Give the node new keys or a new address, by signing the agency's next card.
 
-    Any new keys are stored in the key files. The current keys stay in the files, so nothing changes until the
-    card is in the log.
+    A new address is tried first. Any new keys are stored in the key files. The current keys stay in the
+    files, so nothing changes until the card is in the log.
     """
-    ours = ", ".join(sorted(set(rotate) - {REGISTRAR}))
     if (target is None) == (key_file is None):
         raise Usage("give either --root-key FILE, to sign and post the card now, or -o FILE for a draft")
-    if key_file and ours:
-        raise Usage(
-            "the node must load its new keys before the card is posted: use -o FILE instead of --root-key"
-        )
     if listen and not (urls and key_file):
         raise Usage("give --listen only with --url and --root-key; otherwise write it into node.toml")
     config = load_config(directory)
     place = void_from.in_log_of(config.agency) if void_from else None
     plan = plan_card(config, CardChanges(rotate=rotate, add=add, drop=drop, void_from=place, urls=urls))
     if urls:
-        moved_config(config, urls[0], listen)  # refuses a bad --listen before anything is signed
+        moved = parse_config(moved_config(config, urls[0], listen), directory)
+        for url in () if is_untried else (url for url in urls if url not in plan.before.urls):
+            try_address(url, NodeName(config.agency, plan.draft.ledger_id), config, moved)
     following = plan.draft.card
     table = records_table(plan.draft.ledger_id, [following], plan.before)
     if key_file:
@@ -246,6 +249,8 @@ def card(
     if root is not None:
         posted = post_entry(config, sign_card(plan.draft, root, now()), listen=listen)
         show_posted(config, posted)
+        if rotate:
+            output.remark(say("Make a backup now, so that the copy of the keys has the new ones."))
         return
     assert target is not None
     create_file(target, draft, mode=PUBLIC_MODE)
@@ -254,7 +259,6 @@ def card(
         {"draft": str(target), "number": following.number, "rotated": sorted(rotate)},
         f"drafted card {following.number} of {config.agency}: {target}",
         table,
-        *([f"  restart the node now, so that it loads the new {ours} key"] if ours else []),
         f"  next: {sign_command(target, signed, directory, following.registrar_keys)}",
     )
 

@@ -3,12 +3,12 @@
 The command loads this module only where it finds an agency's folder, so that staff load no server code.
 """
 
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
 from cli.commands.agency.agency_prompts import known_node_passphrase
 from cli.commands.agency.doctor_text import all_clear_lines, finding_lines, finding_value, replication_lines
-from cli.commands.agency.roster_text import ballot_lines, voters_text
+from cli.commands.agency.outlook_text import open_votes, outlook_lines, outlook_value, report_value
 from cli.commands.start.status_section import (
     NodeView,
     Section,
@@ -19,9 +19,9 @@ from cli.commands.start.status_section import (
 from cli.terminal import output
 from cli.terminal.options import dir_words, now
 from ledger.errors import LedgerError
-from node.admin.membership.admit_applicants import fetch_next_version
 from node.admin.reach.local_address import ANSWER_S
 from node.admin.server.doctor import Examination, examine_directory
+from node.admin.server.outlook import fetch_outlook
 from node.directory.config import Config, load_config
 from node.directory.stored_passphrase import read_stored_passphrase
 from pledger.base import system
@@ -54,6 +54,7 @@ def agency_status(
         if examined.status is not None and examined.status.agency == config.agency:
             with HttpClient(examined.url, ANSWER_S) as client:
                 view = with_network(examined.status, client)
+        view, outlook = _with_outlook(config, view)
         votes = _votes_section(config, here, view)
     if view is None:
         silent = Section(
@@ -63,7 +64,22 @@ def agency_status(
         return joined_sections(silent, votes, doctor), None
     replicas = _replication_section(view.status)
     all_clear = _all_clear_section(view.status)
-    return joined_sections(node_section(examined.url, view.status), replicas, all_clear, votes, doctor), view
+    node = node_section(examined.url, view.status)
+    return joined_sections(node, replicas, all_clear, votes, outlook, doctor), view
+
+
+def _with_outlook(config: Config, view: NodeView | None) -> tuple[NodeView | None, Section]:
+    """Ask the other nodes, and add to a view what a stop would hold up and what a restore would keep."""
+    unknown = Section(value={"outlook": None})
+    if view is None or not isinstance(view.status, NodeStatus):
+        return view, unknown
+    try:
+        outlook = fetch_outlook(config, view.status)
+    except LedgerError:  # the doctor's section names the fault of the folder
+        return view, unknown
+    reports = {agency: report_value(outlook, agency) for agency in outlook.roster.agencies}
+    view = replace(view, reports=reports, below=outlook_lines(outlook))
+    return view, Section(value={"outlook": outlook_value(outlook)})
 
 
 def _all_clear_section(status: Status) -> Section:
@@ -89,25 +105,12 @@ def _votes_section(config: Config, here: str, view: NodeView | None) -> Section:
                 command=f"pledger join{here}",
             )
             return Section(value={"check_code": request.check_code}, lines=[line])
-        silent = [member.agency for member in view.members if member.answers is False] if view else []
-        votes = fetch_next_version(config, silent)
+        silent = [agency for agency, report in view.reports.items() if not report["answers"]] if view else []
+        value, lines = open_votes(config, here, silent)
     except (LedgerError, OSError) as error:
         lines = [say("Votes are not shown: {problem}", output.text_of(error))]
         return Section(value={"votes": None}, lines=lines)
-    lines = [] if votes.own is None else ballot_lines(votes.own)
-    if votes.other_voters:
-        lines.append(
-            say(
-                "A new roster that you have not voted for has votes from: {voters}. Ask them for the check "
-                "codes or the draft.",
-                voters_text(votes.newest, votes.other_voters),
-            )
-        )
-    own = votes.own and {"votes": len(votes.own.votes), "votes_needed": votes.own.needed}
-    return Section(
-        value={"votes": {"own_draft": own, "other_voters": list(votes.other_voters)}},
-        lines=lines,
-    )
+    return Section(value={"votes": value}, lines=lines)
 
 
 def _doctor_section(examined: Examination, directory: Path, here: str, *, has_passphrase: bool) -> Section:

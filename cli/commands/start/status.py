@@ -63,7 +63,8 @@ def status(
     """Show the status of the node, the agencies and unsent entries, and when your rights expire.
 
     For each agency it shows whether it answers your node, how much of its log your node has, and who has
-    cosigned all of that. This is your node's word: pledger verify checks the logs.
+    cosigned all of that. This is your node's word: pledger verify checks the logs. An operator also sees
+    each node's release and replica, whether the node may stop now, and whether a restore would be whole.
 
     The command asks no questions and changes nothing. It shows when your rights expire only if your
     passphrase is given in a file or in the environment.

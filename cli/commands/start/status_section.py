@@ -46,6 +46,10 @@ class NodeView:
     members: tuple[Member, ...] = ()
     """Empty if there is a `network_problem`."""
     network_problem: str | None = None
+    reports: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    """For the operator: by agency, what its own node has just answered."""
+    below: Sequence[str] = ()
+    """The lines under the table."""
 
 
 def with_network(status: Status, client: HttpClient) -> NodeView:
@@ -90,7 +94,7 @@ def agencies_of(view: NodeView) -> list[dict[str, Any]]:
             "problem": _problem_of(agency, log, status),
             "has_left": agency not in members if members else None,
         }
-        agencies.append(asdict(member) | row)
+        agencies.append(asdict(member) | row | dict(view.reports.get(agency, {})))
     return sorted(agencies, key=_is_well)
 
 
@@ -112,7 +116,11 @@ def _problem_of(agency: str, log: LogStatus | None, status: NodeStatus) -> str:
 
 
 def agency_parts(view: NodeView) -> list[Part]:
-    """Return a table of the agencies as a node sees them."""
+    """Return a table of the agencies as a node sees them, and the lines below it."""
+    return [*_table_parts(view), *view.below]
+
+
+def _table_parts(view: NodeView) -> list[Part]:
     agencies = agencies_of(view)
     if not agencies:
         return [say("The status of the agencies is unknown: this node is not reporting it at present.")]
@@ -122,7 +130,12 @@ def agency_parts(view: NodeView) -> list[Part]:
     parts: list[Part] = [
         say("The network, as the node of {agency} last saw it:", view.status.agency),
         Table(
-            columns=[*columns, say("Address"), ""],
+            columns=[
+                *columns,
+                *([say("Release"), say("Replica")] if view.reports else []),
+                say("Address"),
+                "",
+            ],
             rows=[_cells(row, view) for row in agencies[:AGENCIES_SHOWN]],
         ),
     ]
@@ -155,6 +168,7 @@ def _cells(row: Mapping[str, Any], view: NodeView) -> list[object]:
         row["entries"],
         row["certified"],
         cosigners,
+        *(row.get(name) or "?" for name in ("release", "replica") if view.reports),
         row["url"] or "",
         row["problem"],
     ]

@@ -1,8 +1,8 @@
 """Drafts, signs and posts an agency's next card, which has new keys, registrars or addresses.
 
 The three steps can run in one command, or on three machines: the files that pass between them contain no
-secrets. The new secrets are in the key files before the card is signed. So a node that is started after the
-first step can use the new keys as soon as the card is in the log.
+secrets. The new secrets are in the key files before the card is signed. The node reads them when it gets
+the card.
 """
 
 import datetime

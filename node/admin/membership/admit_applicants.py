@@ -1,37 +1,30 @@
-"""Admits applicants by their check codes: checks their requests, drafts the next roster, and casts votes.
+"""Admits applicants by their check codes: checks their requests, and drafts the next roster.
 
 The same requests produce the same draft at every agency, so agencies need not exchange drafts. Each request
 is checked again here, even if the node has checked it: only the code that a person typed is trusted.
 """
 
 import datetime
-import time
-from collections.abc import Callable, Collection, Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
 from functools import partial
 
 from ledger.days import day_number
-from ledger.errors import Conflict, LedgerError
+from ledger.errors import Conflict
 from ledger.governance.authorization import Authority
-from ledger.governance.roster import RECOVERY_BELOW, Roster, check_successor, check_usable, members_of
-from ledger.log.layout import Progress, RosterPath, format_tree_path
+from ledger.governance.roster import RECOVERY_BELOW, Roster, members_of
+from ledger.log.layout import Progress
 from node.admin.folder.agency import PublicFile
+from node.admin.membership.ballots import VotePlan, ask_other_nodes, collect_votes
 from node.admin.membership.log_ends import find_end
 from node.admin.membership.roster_drafts import DraftChanges, next_roster
 from node.admin.reach.local_address import own_client
-from node.admin.reach.peer_addresses import peer_client
 from node.admin.staff.grants import open_agency
-from node.directory.ballot import Ballot, load_ballot, save_ballot, signed_lines
 from node.directory.config import FILE_NAME, Config, with_networks
-from node.directory.rosters import SignedRoster, check_following, load_rosters, save_roster
-from node.directory.running import running_process
-from node.service.agency_files import AgencyFiles, peer_addresses
+from node.directory.rosters import load_rosters
+from node.service.agency_files import AgencyFiles
 from node.store.connect import is_begun
 from pledger.audit.checked_log import Warn, state_at_node
 from pledger.base.files import replace_file
-from pledger.client.http_client import HttpClient
 from pledger.client.networks import Network
 from pledger.errors import Usage
 from pledger.protocol.join_request import (
@@ -40,19 +33,8 @@ from pledger.protocol.join_request import (
     NewStaff,
     RecoveryHolder,
     fetch_join_request,
-    fetch_votes,
 )
-from pledger.protocol.messages import Procedure
 from pledger.protocol.organisation import check_unit
-from pledger.protocol.procedures import fetch_file
-
-ANSWER_S = 5.0
-"""Seconds to wait for another agency's node. If it does not answer, our node collects its vote later."""
-ASKED_AT_ONCE = 100
-"""Enough for a whole country, so that silent nodes cost `ANSWER_S` only once."""
-APPLY_S = 10.0
-"""Seconds to wait for our node to apply a new roster. It checks its directory every second."""
-POLL_S = 0.1
 
 
 def find_request(config: Config, url: str, code: str, today: datetime.date, *, is_staff: bool) -> JoinRequest:
@@ -64,7 +46,7 @@ def find_request(config: Config, url: str, code: str, today: datetime.date, *, i
     with own_client(config, url) as client:
         request = client.run(fetch_join_request(code))
     if request is None and not is_staff:
-        request = next(iter(_ask_other_nodes(config, lambda: fetch_join_request(code))), None)
+        request = next(iter(ask_other_nodes(config, lambda: fetch_join_request(code))), None)
     if request is None:
         raise Usage(
             "no request has the check code {code}: ask the applicant to read it out again. If the code is "
@@ -119,16 +101,7 @@ def check_new_staff(config: Config, request: JoinRequest, authority: Authority) 
     return applicant
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AdmissionPlan:
-    """The next roster with the new agencies, and how the other agencies have voted so far."""
-
-    ballot: Ballot
-    other_voters: Sequence[str]
-    """Names of the keys that have voted for another draft of the same version."""
-
-
-def plan_admission(config: Config, requests: Sequence[JoinRequest]) -> AdmissionPlan:
+def plan_admission(config: Config, requests: Sequence[JoinRequest]) -> VotePlan:
     """Draft the roster that admits the agencies of these requests. Changes nothing.
 
     The requests include that of the recovery key's holder if the ledger will have two agencies. Raises
@@ -150,107 +123,6 @@ def plan_admission(config: Config, requests: Sequence[JoinRequest]) -> Admission
         public=public, record_schema=None, recovery_key=next(iter(recovery_keys), None), last_write_day=None
     )
     return collect_votes(config, next_roster(rosters, changes, (), partial(find_end, config, None, {})))
-
-
-def collect_votes(config: Config, draft: Roster, silent: Collection[str] = ()) -> AdmissionPlan:
-    """Collect all nodes' votes for a draft; raise unless it follows the newest roster, or is that roster."""
-    rosters, pairs = load_rosters(config)
-    if draft.version > 1 and draft.hash == rosters[-1].hash:  # gossip has outrun the caller
-        _, signatures = pairs[draft.version]
-        carried = Ballot(before=rosters[-2], draft=draft).with_votes(signatures)
-        return AdmissionPlan(ballot=carried, other_voters=[])
-    check_usable(draft)
-    check_successor(rosters, draft)
-    own = load_ballot(config.directory, rosters)
-    ballot = own if own and own.draft.hash == draft.hash else Ballot(before=rosters[-1], draft=draft)
-    notes = _ask_other_nodes(config, fetch_votes, silent)
-    for raw in notes:
-        ballot = ballot.with_votes(raw)
-    other_voters = sorted(_voters_in(notes, rosters[-1]) - ballot.votes.keys())
-    return AdmissionPlan(ballot=ballot, other_voters=other_voters)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NextVersion:
-    """The votes on the version after the ``newest`` roster, as far as the nodes that answer show them."""
-
-    newest: Roster
-    own: Ballot | None
-    """The draft for which this agency has voted."""
-    other_voters: Sequence[str]
-    """Names of the keys that have voted for any other draft."""
-
-
-def fetch_next_version(config: Config, silent: Collection[str] = ()) -> NextVersion:
-    """Ask all agencies but the ``silent`` ones who has voted on the next roster version. Changes nothing."""
-    rosters = load_rosters(config)[0]
-    if own := load_ballot(config.directory, rosters):
-        plan = collect_votes(config, own.draft, silent)
-        return NextVersion(newest=rosters[-1], own=plan.ballot, other_voters=plan.other_voters)
-    voted = _voters_in(_ask_other_nodes(config, fetch_votes, silent), rosters[-1])
-    return NextVersion(newest=rosters[-1], own=None, other_voters=sorted(voted))
-
-
-def _voters_in(notes: Iterable[bytes], before: Roster) -> set[str]:
-    """Return the names of the keys that have signed any draft of the version after ``before``."""
-    voted: set[str] = set()
-    for raw in notes:
-        text, lines = signed_lines(before, raw)
-        if text.split("\n")[1:2] == [str(before.version + 1)]:
-            voted.update(lines)
-    return voted
-
-
-def cast_votes(config: Config, ballot: Ballot, notes: Iterable[bytes]) -> Ballot:
-    """Add the votes in the signature files ``notes`` to a ballot, and save and return the new ballot.
-
-    With enough votes the roster is installed. Otherwise the node collects the missing votes. Raises `Usage`
-    for a file without a vote for the draft.
-    """
-    for raw in notes:
-        if not Ballot(before=ballot.before, draft=ballot.draft).with_votes(raw).votes:
-            raise Usage("one of the signatures is not for this draft, or was made by a key that has no vote")
-        ballot = ballot.with_votes(raw)
-    if ballot.is_carried:
-        pair = (ballot.draft.raw, ballot.signed_note)
-        check_following(load_rosters(config)[0][: ballot.before.version], pair)
-        save_roster(config.directory, ballot.draft.version, pair)
-    else:
-        save_ballot(config.directory, ballot)
-    return ballot
-
-
-def fetch_rosters(config: Config) -> None:
-    """Store the roster versions that the other agencies have passed while this agency's node was down."""
-    while running_process(config.data) is None:
-        rosters = load_rosters(config)[0]
-        found = _ask_other_nodes(config, partial(_fetch_following, rosters))
-        if not found:
-            return
-        save_roster(config.directory, len(rosters) + 1, found[0])
-
-
-def _fetch_following(rosters: Sequence[Roster]) -> Procedure[SignedRoster | None]:
-    """Fetch and check the version that follows ``rosters``; None if the node has no such version."""
-    version = len(rosters) + 1
-    raw = yield from fetch_file(format_tree_path(RosterPath(version, is_note=False)))
-    signatures = yield from fetch_file(format_tree_path(RosterPath(version, is_note=True)))
-    if raw is None or signatures is None:
-        return None
-    check_following(rosters, (raw, signatures))
-    return raw, signatures
-
-
-def wait_for_roster(url: str, version: int) -> None:
-    """Wait a few seconds until our node serves a roster version, so that a new invitation works at once.
-
-    A stopped node applies the version when it starts.
-    """
-    path = format_tree_path(RosterPath(version, is_note=False))
-    end = time.monotonic() + APPLY_S
-    with suppress(LedgerError), HttpClient(url, ANSWER_S) as client:
-        while client.run(fetch_file(path)) is None and time.monotonic() < end:
-            time.sleep(POLL_S)
 
 
 def open_networks(config: Config, networks: Sequence[Network]) -> None:
@@ -297,18 +169,3 @@ def _new_members(rosters: Sequence[Roster], requests: Sequence[JoinRequest]) -> 
                 url=applicant.url,
                 root_key=request.key,
             )
-
-
-def _ask_other_nodes[Result](
-    config: Config, procedure: Callable[[], Procedure[Result | None]], silent: Collection[str] = ()
-) -> list[Result]:
-    """Run a procedure at all other agencies but the ``silent`` ones. Failures and None are left out."""
-
-    def ask(url: str) -> Result | None:
-        with suppress(LedgerError), peer_client(config, url, ANSWER_S) as client:
-            return client.run(procedure())
-        return None
-
-    urls = [url for name, known in peer_addresses(config).items() if name not in silent for url in known]
-    with ThreadPoolExecutor(ASKED_AT_ONCE) as pool:
-        return [answer for answer in pool.map(ask, urls) if answer is not None]

@@ -21,7 +21,7 @@ def silence_advice(directory: Path) -> Sentence:
     return Sentence(
         "check that their nodes run and can be reached. If their addresses have changed, add a line "
         'AGENCY = ["URL"] for each under [peers] in node.toml, and restart the node. If an agency is gone '
-        "for good, vote it out: pledger roster draft --next --leave AGENCY -o roster.json --dir {dir}",
+        "for good, vote it out: pledger roster vote --leave AGENCY --root-key ROOT_KEY --dir {dir}",
         as_typed([directory]),
     )
 

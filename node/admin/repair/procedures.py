@@ -15,7 +15,7 @@ from ledger.errors import Malformed, MissingData, StoreError
 from ledger.forks.reasons import AFTER_A_THEFT
 from ledger.sentence import Sentence
 from node.admin.folder.keys import RootKey, check_root_key
-from node.admin.membership.admit_applicants import fetch_rosters
+from node.admin.membership.ballots import fetch_rosters
 from node.admin.reach.clone_check import CopyCheck
 from node.admin.repair import completeness, diagnosis, eras, restore
 from node.admin.repair.completeness import Evidence, doubts_about, judge_era

@@ -47,7 +47,7 @@ def test_a_short_silence_is_no_warning_and_a_long_one_is(net: Net) -> None:
     net.wait(SILENT_MS / 1000 + 90)
     assert failing(net) == ({"north": "silent"}, 0)
     with ending("silent", net.agencies["sport"], net) as remedy:
-        remedy.quote("check that their nodes run.*pledger roster draft --next --leave")
+        remedy.quote("check that their nodes run.*pledger roster vote --leave")
         net.start("north", 1)
     net.wait_for(lambda: not net.peers["sport"].node.peers.outages, 90)
     assert failing(net) == ({}, 1)

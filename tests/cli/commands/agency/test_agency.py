@@ -57,12 +57,9 @@ def signed(agency: Agency, draft: Path) -> Path:
     return entry
 
 
-def issued(agency: Agency, nodes: Nodes, *options: object) -> dict[str, Any]:
-    """Draft a card, restart the node, sign and post the card; return the answer."""
-    draft = drafted(agency, *options)
-    nodes.served[-1].stop()
-    nodes.serve(agency)
-    return ask("agency", "post", signed(agency, draft), "--dir", agency.directory)
+def issued(agency: Agency, *options: object) -> dict[str, Any]:
+    """Draft, sign and post a card; return the answer."""
+    return ask("agency", "post", signed(agency, drafted(agency, *options)), "--dir", agency.directory)
 
 
 ALL = [word for name in ("witness", "node", "system", "sealing") for word in ("--rotate", name)]
@@ -73,7 +70,7 @@ def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nod
     nodes.serve(district)
     accept(district, district.grant())
     before = card_in_force(district.config()).card
-    assert issued(district, nodes, *ALL)["index"] == 2
+    assert issued(district, *ALL)["index"] == 2
     now = card_in_force(district.config()).card
     assert now.number == 2
     for name in ("witness_key", "node_key", "sealing_key"):
@@ -89,8 +86,13 @@ def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nod
 def test_a_node_without_the_new_keys_refuses_their_card(district: Agency, nodes: Nodes) -> None:
     """The node would stop at its next leaf, so it asks for a restart and appends nothing."""
     node = nodes.serve(district)
+    key_file = district.directory / "keys" / "node.key"
+    old = key_file.read_bytes()
     entry = signed(district, drafted(district, "--rotate", "system"))
+    new = key_file.read_bytes()
+    key_file.write_bytes(old)
     said = say("agency", "post", entry, "--dir", district.directory, code=5)
+    key_file.write_bytes(new)
     assert "lists a new system key" in said and "restart the node" in said
     node.stop()
     assert nodes.serve(district).status()["size"] == 1  # a node that starts publishes all that it has
@@ -101,7 +103,7 @@ def test_a_node_without_the_keys_in_force_does_not_start(district: Agency, nodes
     """An old key file put back is noticed before anything is signed with it."""
     nodes.serve(district)
     kept = (district.directory / "keys" / "node.key").read_bytes()
-    issued(district, nodes, "--rotate", "witness", "--rotate", "system")
+    issued(district, "--rotate", "witness", "--rotate", "system")
     nodes.served[-1].stop()
     (district.directory / "keys" / "node.key").write_bytes(kept)
     node = nodes.start(district, wait=False)
@@ -184,7 +186,7 @@ def test_old_witness_keys_are_dropped_and_old_sealing_and_system_keys_stay(
     """Old sealing keys still have to open old bodies. A draft that is made twice names the same keys."""
     nodes.serve(district)
     for _ in range(2):
-        issued(district, nodes, *ALL)
+        issued(district, *ALL)
     first = drafted(district, "--rotate", "witness").read_bytes()
     assert drafted(district, "--rotate", "witness").read_bytes() == first
     names = set(read_key_file(district.directory / "keys" / "node.key", PASSPHRASE))

@@ -11,7 +11,7 @@ from cli.terminal import output
 from ledger.governance.public_records import Revoke, format_governance
 from ledger.governance.roster import Roster
 from node.admin.membership import log_ends, next_opening
-from node.admin.membership.admit_applicants import AdmissionPlan, collect_votes
+from node.admin.membership.ballots import VotePlan, collect_votes
 from node.directory.config import Config
 from node.directory.opening_file import SignedRepair, format_repair, read_repair
 from node.directory.rosters import has_version
@@ -198,7 +198,7 @@ def test_gossip_may_bring_the_roster_while_an_operator_posts_it(
         files = [theft.folder / "next.json", *(theft.folder / f"{name}.sig" for name in signers)]
         return ask("agency", "post", *files, "--dir", theft.agencies[agency].directory)
 
-    def collect_after_gossip(config: Config, draft: Roster) -> AdmissionPlan:
+    def collect_after_gossip(config: Config, draft: Roster) -> VotePlan:
         if config.agency == "sport":
             post("centre", ["centre", "sport"])
             wait_for(lambda: has_version(config.directory, draft.version))

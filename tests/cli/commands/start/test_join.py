@@ -13,7 +13,7 @@ import pytest
 
 from cli.commands.start import join_dialog
 from ledger.errors import VerificationError
-from node.admin.membership import admit_applicants, joining
+from node.admin.membership import admit_applicants, ballots, joining
 from node.directory.config import load_config
 from node.directory.rosters import load_rosters
 from pledger.audit.sources import DirectorySource
@@ -322,9 +322,8 @@ def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(
 ) -> None:
     """No command sees another agency's vote. The request lies only at the founder's node."""
     (district, sport, centre), (_, code) = three, applicant(three[0], "lyceum")
-    monkeypatch.setattr(
-        admit_applicants, "fetch_votes", lambda: admit_applicants.fetch_join_request(WRONG_CODE)
-    )
+    monkeypatch.setattr(ballots, "fetch_votes", lambda: admit_applicants.fetch_join_request(WRONG_CODE))
+    monkeypatch.setattr(ballots, "APPLY_S", 0.0)
     for user in (district, sport):
         assert user.ask("admit", code, "--yes")["votes"] == 1
     draft, vote = tmp_path / "draft.json", tmp_path / "vote.sig"
@@ -370,7 +369,7 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     )
     copy = tmp_path / "copy"
     shutil.copytree(founder.directory, copy, ignore=shutil.ignore_patterns("data"))
-    with mock.patch.object(admit_applicants, "wait_for_roster"):  # no node runs from the copy
+    with mock.patch.object(ballots, "APPLY_S", 0.0):  # no node runs from the copy
         founder.say("admit", puppet, doll, "--yes", "--dir", copy)
     founder.say("admit", code, notary, "--yes")
     rival = (copy / "roster" / "2.json", "-o", tmp_path / "sig", "--overrule")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from node.admin.membership import admit_applicants
+from node.admin.membership import ballots
 from node.admin.reach.peer_addresses import addresses_to_keep
 from tests.support.agencies import found_agencies
 
@@ -21,11 +21,11 @@ def test_a_name_that_changes_its_address_leads_no_command_into_a_private_network
 ) -> None:
     """The name was public when the addresses were listed."""
     config = found_agencies(tmp_path, ("district", "sport"))["district"].config()
-    monkeypatch.setattr(admit_applicants, "ANSWER_S", 0.5)
+    monkeypatch.setattr(ballots, "ANSWER_S", 0.5)
     with socket.create_server(("127.0.0.1", 0)) as inner:
         url = f"http://localhost:{inner.getsockname()[1]}"
-        monkeypatch.setattr(admit_applicants, "peer_addresses", lambda _: {"sport": [url]})
-        admit_applicants._ask_other_nodes(replace(config, url=PUBLIC, peers={}), admit_applicants.fetch_votes)
+        monkeypatch.setattr(ballots, "peer_addresses", lambda _: {"sport": [url]})
+        ballots.ask_other_nodes(replace(config, url=PUBLIC, peers={}), ballots.fetch_votes)
         inner.settimeout(0)
         with pytest.raises(BlockingIOError):
             inner.accept()

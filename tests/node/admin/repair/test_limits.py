@@ -147,7 +147,7 @@ def test_no_key_is_stored_for_an_overfull_card(district: Agency, options: list[s
 
 def test_a_card_that_a_repair_would_overfill_can_be_shortened(district: Agency, nodes: Nodes) -> None:
     running = nodes.serve(district)
-    card = ("agency", "card", *HERE, *ROOT_KEY, "--url", district.url)
+    card = ("agency", "card", *HERE, *ROOT_KEY, "--url", district.url, "--untried")
     say(*card, *registrars(KEYS_MAX - 1), *addresses(4, 130))
     running.stop()
     theft = ("repair", *HERE, "--reason", "key_stolen", "--yes")
