@@ -112,7 +112,8 @@ def _has_signed(witness: NoteVerifier, checkpoint_text: str, timestamp: int, sig
     if witness.type == TYPE_COSIGNATURE:
         return _is_signature(witness.public_key, _message(checkpoint_text, timestamp), signature)
     checkpoint = parse_checkpoint(checkpoint_text)
-    name, origin = witness.name.encode(), checkpoint.origin.encode()
+    name = witness.name.encode()
+    origin = checkpoint.origin.encode()
     if max(len(name), len(origin)) > _NAME_BYTES_MAX:
         return False
     cosigner = bytes([len(name)]) + name + timestamp.to_bytes(TIMESTAMP_BYTES)

@@ -64,10 +64,18 @@ def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts])
     """Yield the changes in each agency's log: a new era, and new entries, grants, revocations and cards."""
     for agency, new in after.items():
         old = before.get(agency, LogCounts())
-        if new.era > old.era:
+        if new.era == old.era + 1:
             yield LedgerChange(
                 "era", Sentence("{agency}: a repair has opened era {era}", agency=agency, era=new.era)
             )
+        elif new.era > old.era:
+            text = Sentence(
+                "{agency}: repairs have taken the log from era {before} to era {era}",
+                agency=agency,
+                before=old.era,
+                era=new.era,
+            )
+            yield LedgerChange("era", text)
         if (count := new.entries - old.entries) > 0:
             yield LedgerChange(
                 "entries", Sentence("{agency}: new entries: {number}", agency=agency, number=count)

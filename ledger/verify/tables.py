@@ -34,6 +34,8 @@ class LogRow(NamedTuple):
     entries: int
     new_entries: int
     uncertified: int
+    waited_hours_max: int | None
+    """The longest time for which any certified entry may have waited."""
     first_entry: datetime.datetime
     last_entry: datetime.datetime
     era: int
@@ -136,13 +138,14 @@ class LogTables:
         self.timeline = timeline
         self.delays = delays
         self.longest_wait: EntryRow | None = None
+        self.longest_possible_wait: EntryRow | None = None
         self._log = log
-        self._authority = state.authority
+        self.authority = state.authority
         self._thefts = thefts
         self._rights = KeyRights(state.authority, timeline)
         self._new_entries = 0
         self._uncertified = 0
-        longest = 0
+        longest = possible = 0
         for place, right, row in self._walk():
             right.entries += 1
             right.new_entries += row.novelty == "new"
@@ -153,6 +156,9 @@ class LogTables:
             if row.waited_hours is not None and row.waited_hours > longest:
                 longest = row.waited_hours
                 self.longest_wait = row
+            if row.waited_hours_max is not None and row.waited_hours_max >= possible:
+                possible = row.waited_hours_max
+                self.longest_possible_wait = row
             step()
 
     def entries(self) -> Iterator[EntryRow]:
@@ -171,9 +177,10 @@ class LogTables:
             entries=entries,
             new_entries=self._new_entries,
             uncertified=self._uncertified,
+            waited_hours_max=self.longest_possible_wait and self.longest_possible_wait.waited_hours_max,
             first_entry=start_of_hour(timeline.hours[0][1]),
             last_entry=start_of_hour(timeline.hours[-1][1]),
-            era=self._authority.origin.era,
+            era=self.authority.origin.era,
             root=self._log.verifier.fork_choice.end.root,
             novelty="new" if self._new_entries == entries else novelty,
         )
@@ -217,9 +224,9 @@ class LogTables:
             key=leaf.header.author,
             key_role=key_role,
             leaf=leaf,
-            authority=self._authority,
+            authority=self.authority,
             records_max=leaf.header.records_count,
-            is_suspect=bool(self._thefts and theft_behind(self._authority, place, leaf)),
+            is_suspect=bool(self._thefts and theft_behind(self.authority, place, leaf)),
             is_certified=place < self.delays.uncertified_from,
             certified_by=None if certified_by is None else start_of_hour(certified_by),
             waited_hours=None if waited_until is None else max(0, waited_until - leaf.received_hour),

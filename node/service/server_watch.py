@@ -5,7 +5,8 @@ Giving up would not help: the server would keep the lock, and each new attempt w
 """
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Iterator
+from contextlib import suppress
 
 from ledger.errors import StoreError
 from ledger.sentence import Sentence
@@ -32,6 +33,18 @@ def server_fault(config: Config) -> StoreError | None:
     except StoreError as error:
         return error
     return None
+
+
+def checksum_warnings(config: Config) -> Iterator[str]:
+    """Yield a warning for each database whose server would not notice a damaged page."""
+    for address in filter(None, (config.log_store, config.key_store)):
+        with suppress(StoreError):  # `server_fault` reports it
+            if not load_postgres(address).has_checksums(address):
+                yield Sentence(
+                    "{path} has data_checksums = off, so its server does not notice a damaged page. Stop the "
+                    "server, and run as its user: pg_checksums --enable --pgdata DATA_FOLDER",
+                    address,
+                )
 
 
 def answer_despite(fault: StoreError, request: Request) -> Response:

@@ -70,7 +70,9 @@ class PostgresServer:
             self.start()
             return
         options = ["--no-sync", "--username=admin", "--auth=trust", "--encoding=UTF8", "--locale=C.UTF-8"]
-        assert self._run("initdb", *options, f"--pgdata={self.folder / 'data'}").wait() == 0, self._said
+        assert (
+            self._run("initdb", "--data-checksums", *options, f"--pgdata={self.folder / 'data'}").wait() == 0
+        ), self._said
         self.start()
         self.query(f"CREATE ROLE {USER} LOGIN")
 
@@ -102,6 +104,13 @@ class PostgresServer:
                 time.sleep(0.02)
                 if self._process.poll() is not None:  # a child of the killed one had not ended yet
                     return self.start()
+
+    def switch_checksums(self, option: str) -> None:
+        """Stop the server, run ``pg_checksums`` with an option, and start it again."""
+        self._process.send_signal(signal.SIGINT)
+        self._process.wait()
+        assert self._run("pg_checksums", option, "--no-sync", f"--pgdata={self.folder / 'data'}").wait() == 0
+        self.start()
 
     def kill(self) -> None:
         """Kill the server and all child processes as a power cut would, and wait until all are gone."""

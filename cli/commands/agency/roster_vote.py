@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from cli.commands.agency.roster_steps import shorten_option
+from cli.commands.agency.roster_steps import cut_off_option, shorten_option
 from cli.commands.agency.roster_text import (
     ballot_lines,
     ballot_value,
@@ -18,7 +18,6 @@ from cli.commands.agency.roster_text import (
     proposal_text,
     voters_text,
 )
-from cli.commands.agency.signing import cut_off_option
 from cli.commands.agency.voting import Voting, cast_vote, preview_of
 from cli.terminal import output
 from cli.terminal.lacks import Lack, check_complete
@@ -184,7 +183,8 @@ def _agree(
 
 def _unconfirmed(ballot: Ballot, recovery_key: bytes | None) -> Iterator[Lack]:
     """A new key has to reach each voter from its holder, or the proposer could put in a key of its own."""
-    before, draft = ballot.before, ballot.draft
+    before = ballot.before
+    draft = ballot.draft
     if names := [name for name, key in draft.agencies.items() if before.agencies.get(name) != key]:
         raise Usage(
             "this proposal has a new root key for {agencies}, which you should not take from the proposer. "

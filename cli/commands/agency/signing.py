@@ -15,6 +15,7 @@ import click
 from cli.commands.agency.card_steps import post_card, sign_drafted_card
 from cli.commands.agency.repair_steps import post_repair, sign_repair, stolen_on_option
 from cli.commands.agency.roster_steps import (
+    cut_off_option,
     install_roster,
     post_votes,
     previous_option,
@@ -40,13 +41,6 @@ from ledger.errors import Malformed
 from node.admin.folder.carried_files import kind_of_file
 from node.admin.membership.roster_votes import is_later_version, read_roster
 from pledger.i18n import say
-
-cut_off_option = click.option(
-    "--cut-off",
-    "may_cut_off",
-    is_flag=True,
-    help="Vote even though the roster cuts certified or cosigned entries off a log. They are listed first.",
-)
 
 
 @command(
@@ -175,5 +169,5 @@ COMMANDS = [sign, post]
 def _run(step: Callable[..., None], subject: str, options: dict[str, Any]) -> None:
     """Call a step with the options that it takes; raise `Usage` if another option was typed."""
     taken = inspect.signature(step).parameters
-    refuse_options(options.keys() - taken, subject)
+    refuse_options(options.keys() - {*taken, "yes"}, subject)
     step(**{name: options[name] for name in taken})

@@ -10,7 +10,6 @@ from cli.commands.agency.roster_steps import describe_review
 from cli.commands.agency.roster_text import (
     ballot_lines,
     ballot_value,
-    describe_changes,
     describe_members,
     proposal_text,
     voters_text,
@@ -19,6 +18,7 @@ from cli.terminal import output
 from cli.terminal.lacks import Lack, lack_of_yes
 from cli.terminal.options import dir_words
 from cli.terminal.prompts import check_wanted
+from cli.wording.roster_changes import describe_changes
 from node.admin.membership.ballots import VotePlan, cast_votes, wait_until_shown
 from node.admin.membership.log_ends import voting_on
 from node.admin.membership.roster_votes import vote_as_agency
@@ -72,7 +72,8 @@ def preview_of(plan: VotePlan) -> list[str]:
 
 def cast_vote(config: Config, plan: VotePlan, voting: Voting, url: str | None = None) -> None:
     """Show a draft, ask for confirmation, sign it with the root key, and give the vote to the node."""
-    before, draft = plan.ballot.before, plan.ballot.draft
+    before = plan.ballot.before
+    draft = plan.ballot.draft
     has_new_keys = not set(draft.agencies.values()) <= set(before.agencies.values())
     output.remark_parts(*preview_of(plan), *(describe_members(draft) if has_new_keys else ()))
     if voting.target is not None:

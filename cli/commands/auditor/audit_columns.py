@@ -102,7 +102,7 @@ COLUMNS: Mapping[str, Column] = {
         26,
         {
             "prompt": Sentence("within a day"),
-            "late": Sentence("late"),
+            "late": Sentence("after a day or more"),
             "pending": Sentence("not yet in the dossier"),
             "missing": Sentence("not in the dossier"),
         },
@@ -142,5 +142,5 @@ WITNESSES_NOTE = Sentence(
     "known only for the last entry before each of these, and for entries that were uncertified when a "
     "dossier ended. An outage leaves no trace once newer entries are cosigned: only pledger watch, or a "
     "dossier from that time, shows it. Each witness dates its own cosignature, and a copy can lack one that "
-    "was made."
+    "was made. A delay accuses no witness: the log's own node may have been off."
 )

@@ -24,10 +24,10 @@ from cli.commands.auditor.findings_text import (
 )
 from cli.commands.auditor.ledger_verdict import AuditOutcome
 from cli.commands.auditor.scope import scope_facts
-from ledger.forks.reasons import REASON_TEXTS
+from ledger.forks.reasons import REASON_TEXTS, ROOT_CHANGED
 from ledger.log.layout import Progress
 from ledger.origin import parse_origin
-from ledger.records.endings import sort_in
+from ledger.records.endings import is_alone_in, sort_in
 from ledger.rules import RULES
 from ledger.sentence import Sentence
 from ledger.tlog.tiles import TILE_WIDTH
@@ -168,6 +168,9 @@ class AuditTables:
         verdict = say_word("verdict", self.findings.headline).upper()
         yield ScopeRow(say("Verdict"), f"{verdict}. {' '.join(self.meaning)}")
         yield ScopeRow(say("Exceptions"), str(sum(1 for _ in self._exceptions())))
+        for entry in (log.longest_possible_wait for log in self.logs):
+            if entry and entry.waited_hours is None and (entry.waited_hours_max or 0) >= LATE_HOURS:
+                yield ScopeRow(say("Longest possible wait"), _wait_text(entry))
         yield from self.facts()
         yield ScopeRow(say("Written (UTC)"), self.now.replace(second=0, microsecond=0))
         yield ScopeRow(say("Program"), f"pledger {VERSION}")
@@ -227,7 +230,10 @@ class AuditTables:
 
 
 def _events(log: LogTables, repairs: Sequence[Repair]) -> Iterator[ExceptionRow]:
-    """Yield the thefts, repairs, long waits and late witnesses of a verified log."""
+    """Yield the thefts, repairs and long waits of a verified log.
+
+    No witness is named: the log's own node may have been off, or may have held the entry back.
+    """
     agency = log.timeline.agency
     for theft in log.thefts():
         text = say(
@@ -241,7 +247,7 @@ def _events(log: LogTables, repairs: Sequence[Repair]) -> Iterator[ExceptionRow]
         parse_origin(one.origin).era: one for one in repairs if parse_origin(one.origin).agency == agency
     }
     for era, (opened, *listed) in groupby(log.timeline.repairs, key=lambda row: row.era):
-        text = f"{_day(opened.repaired)}: {translated(stated[era].text)}."
+        text = f"{_day(opened.repaired)}: {translated(stated[era].text)}. {_loss_text(log, stated[era])}"
         if len(listed) < stated[era].moved + stated[era].rejected:
             text = f"{text} {say('These files do not confirm which entries they were.')}"
         yield ExceptionRow(agency, text, opened.novelty)
@@ -254,24 +260,48 @@ def _events(log: LogTables, repairs: Sequence[Repair]) -> Iterator[ExceptionRow]
             plural="Entry {place} of {day} was left uncertified for {count} days or longer.",
         )
         yield ExceptionRow(agency, text, entry.novelty)
-    for row in filter(_is_marked, log.delays.rows()):
-        values = {
-            "witness": row.witness,
-            "place": row.place,
-            "day": _day(row.received),
-            "count": row.delay_hours // 24,
-        }
-        if row.cosigned:
-            text = Sentence(
-                "{witness} cosigned entry {place} of {day} only after {count} day.",
-                plural="{witness} cosigned entry {place} of {day} only after {count} days.",
-            )
-        else:
-            text = Sentence(
-                "Entry {place} of {day} still lacks the cosignature of {witness} after {count} day.",
-                plural="Entry {place} of {day} still lacks the cosignature of {witness} after {count} days.",
-            )
-        yield ExceptionRow(agency, say(text.template, plural=text.plural, **values), row.novelty)
+    if missing := [row for row in log.delays.rows() if row.timing == "missing"]:
+        text = say(
+            "Entry {place} of {day} still lacks some cosignatures after {count} day. These files cannot show "
+            "whose node was at fault.",
+            place=missing[0].place,
+            day=_day(missing[0].received),
+            count=missing[0].delay_hours // 24,
+            plural="Entry {place} of {day} still lacks some cosignatures after {count} days. These files "
+            "cannot show whose node was at fault.",
+        )
+        yield ExceptionRow(agency, text, missing[0].novelty)
+
+
+def _loss_text(log: LogTables, repair: Repair) -> str:
+    """Say whether a repair has lost anything, as far as the log tells."""
+    era = parse_origin(repair.origin).era
+    if repair.rejected:
+        return say("The rejected entries are no longer part of the log.")
+    if is_alone_in(log.authority, era):
+        return say("No other agency had a copy, so the log cannot show whether later entries were lost.")
+    if repair.reason == ROOT_CHANGED:
+        return say("Entries after the end that the vote has set are no longer part of the log.")
+    if not repair.is_settled:
+        return say("Too few agencies have cosigned the repair to show that it has lost no entry.")
+    return say(
+        "It has lost no certified entry. The log cannot show whether uncertified entries, the contents of "
+        "records, or families' decisions were lost."
+    )
+
+
+def _wait_text(entry: EntryRow) -> str:
+    hours = entry.waited_hours_max or 0
+    return say(
+        "{agency}: entry {place} of {day} may have been uncertified for up to {count} day. The dossiers "
+        "keep too few cosignatures to tell.",
+        agency=entry.agency,
+        place=entry.place,
+        day=_day(entry.received),
+        count=-(-hours // 24),
+        plural="{agency}: entry {place} of {day} may have been uncertified for up to {count} days. The "
+        "dossiers keep too few cosignatures to tell.",
+    )
 
 
 def _day(time: datetime.datetime) -> str:
@@ -286,8 +316,6 @@ def _is_marked(row: object) -> bool:
             return row.key_state in ("stolen", "void")
         case RepairRow():
             return row.outcome == "rejected"
-        case WitnessRow():
-            return row.timing in ("late", "missing")
     return False
 
 

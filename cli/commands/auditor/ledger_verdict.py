@@ -1,19 +1,23 @@
 """Verifies a whole ledger for ``pledger verify``, including the extra requirements set by options."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from itertools import pairwise
 from pathlib import Path
 
 from cli.commands.auditor.scope import AuditScope, verified_copy
 from cli.terminal import output
 from cli.terminal.options import chosen_directory
-from ledger.errors import VerificationError
+from cli.wording.roster_changes import changes_in_words
+from ledger.errors import Malformed, VerificationError
 from ledger.forks.graph import ForkGraph, fork_graph
+from ledger.governance.roster import Roster
 from ledger.log.layout import Progress, Source
 from ledger.origin import parse_origin
 from ledger.proofs.opened_grants import scopes_in_audit
 from ledger.schema.vocabulary import Scope
+from ledger.sentence import Sentence
 from ledger.tlog.policy import Policy
 from ledger.verify.changes import LedgerChange, audited_counts, log_changes, roster_changes, theft_changes
 from ledger.verify.earlier_copy import compare_with_earlier, states_of
@@ -196,11 +200,25 @@ def _compared(old: Audit, outcome: AuditOutcome, policy: Policy | None) -> Audit
     if "since" not in report.completed:
         return replace(outcome, audit=replace(new, report=report))
     added = [
-        *roster_changes(new.rosters, len(old.rosters)),
+        *_votes_in_words(new.rosters, len(old.rosters)),
         *log_changes(audited_counts(old), audited_counts(new)),
         *theft_changes(old.report.thefts, report.thefts),
     ]
     return replace(outcome, audit=replace(new, report=report), added=added, earlier=old)
+
+
+def _votes_in_words(rosters: Sequence[Roster], known: int) -> Iterator[LedgerChange]:
+    """Yield the summary of each later roster version, and then its changes as the voters have read them."""
+    for pair in pairwise(rosters[max(known, 1) - 1 :]):
+        changes = list(roster_changes(pair, 1))
+        with suppress(Malformed):  # the values of a schema that cannot be read are listed as they are
+            texts = (
+                Sentence("roster version {version}: {change}", version=pair[1].version, change=text)
+                for text in changes_in_words(*pair)
+            )
+            summary = [change for change in changes if change.code != "roster"]
+            changes = [*summary, *(LedgerChange("roster", text) for text in texts)]
+        yield from changes
 
 
 def _bar(step: Progress, label: str) -> Progress:

@@ -122,10 +122,16 @@ def _show_colleagues(session: Session, taken: int) -> None:
     awaited = [
         {"check_code": sent.code, "name": sent.terms.name, "until": day_of(sent.last_day).isoformat()}
         for sent in known.greetings
+        if day_of(sent.last_day) >= session.now().date()
     ]
+    expired = [sent.terms.name for sent in known.greetings if day_of(sent.last_day) < session.now().date()]
     lines = [say("Your key: {key}", key), say("Shared folder: {folder}", known.folder or "-")]
     if code:
         lines.append(say("Read this check code out to the colleague who adds you: {code}", code))
+    if expired:
+        lines.append(
+            say("No answer came in time from: {names}. Ask for a new check code.", ", ".join(expired))
+        )
     if stage == "contested":
         lines.append(say("Two people have used your check code. Get a new one with --join."))
     output.show(

@@ -23,7 +23,7 @@ from node.admin.membership.roster_drafts import check_recovery_handover
 from node.admin.membership.roster_votes import InstallPlan, apply_install
 from node.directory.config import Config
 from node.directory.opening_file import OPENING_FILE
-from node.directory.rosters import check_for_agency
+from node.directory.rosters import check_for_agency, has_left
 from pledger.audit.sources import HttpSource
 from pledger.base.files import is_present, remove_files
 from pledger.client.http_client import HttpClient
@@ -95,6 +95,12 @@ def begin_agency(plan: AgencyPlan, ledger: InvitedLedger, chosen: ChosenPassphra
     Raises `Usage` if the agency's id or title is taken, or if the other nodes could not reach the agency's
     address.
     """
+    if has_left(plan.agency, ledger.rosters):
+        raise Usage(
+            "{agency} has left the ledger, and its id is never used again. To join as a new agency, choose "
+            "another id with --agency, and a new folder with --dir",
+            plan.agency,
+        )
     if plan.agency in members_of(ledger.rosters):
         raise Usage("the ledger has an agency {agency} already: choose another id with --agency", plan.agency)
     if shape_of(plan.title) in map(shape_of, ledger.rosters[-1].titles.values()):

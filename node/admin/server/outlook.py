@@ -115,7 +115,8 @@ def _fetch_report(
     for url in addresses[agency]:
         with suppress(LedgerError), peer_client(config, url, ANSWER_S, NodeName(agency, ledger_id)) as client:
             value = client.run(fetch_json(STATUS_PATH))
-            identity, replication = identity_in(value), value.get("replication")
+            identity = identity_in(value)
+            replication = value.get("replication")
             return NodeReport(
                 release=identity.version,
                 may_cosign=identity.cause in _COSIGNS_DESPITE,

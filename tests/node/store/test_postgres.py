@@ -13,13 +13,14 @@ import pytest
 from psycopg.pq import TransactionStatus
 
 from ledger.errors import StoreError
+from node.service.server_watch import checksum_warnings, server_fault
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store import lease
 from node.store.connect import is_begun, open_database, open_read_only
 from node.store.database import CannotCommit, Database, Schema
 from node.store.lease import Lease
 from node.store.postgres import _SETTINGS, PostgresDatabase
-from tests.support.agencies import wait_for
+from tests.support.agencies import found_agencies, wait_for
 from tests.support.postgres_server import PostgresServer
 
 NOTES = Schema(part="notes", steps=(("CREATE TABLE note (id INTEGER PRIMARY KEY, text BLOB NOT NULL)",),))
@@ -200,6 +201,26 @@ def test_each_use_of_a_lost_connection_repeats_the_servers_words(postgres: Postg
         for use in (database.rows, database.write):
             with pytest.raises(StoreError, match="due to administrator command"):
                 use("SELECT 1")
+
+
+@pytest.mark.slow
+def test_a_setting_says_that_the_storage_is_durable_by_other_means(
+    own_postgres: PostgresServer, tmp_path: Path
+) -> None:
+    [agency] = found_agencies(tmp_path).values()
+    address = own_postgres.new_database()
+    stores = f'log_store = "{address}"\nkey_store = "{own_postgres.new_database()}"\nledger ='
+    agency.change_config("ledger =", stores)
+    own_postgres.configure("fsync", "off")
+    wait_for(lambda: "durable_storage = true" in str(server_fault(agency.config())))
+    agency.change_config("ledger =", "durable_storage = true\nledger =")
+    assert server_fault(agency.config()) is None
+    with open_database(agency.config().log_database, [NOTES]) as database, database.transaction():
+        assert database.write("INSERT INTO note (id, text) VALUES (1, ?)", (b"text",)) == 1
+    assert list(checksum_warnings(agency.config())) == []
+    own_postgres.switch_checksums("--disable")
+    assert all("data_checksums = off" in text for text in checksum_warnings(agency.config()))
+    assert len(list(checksum_warnings(agency.config()))) == 2
 
 
 @pytest.mark.slow

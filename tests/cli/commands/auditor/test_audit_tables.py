@@ -14,7 +14,7 @@ from ledger.origin import Place
 from tests.support.audited_year import Year, at, certify, founded, grant, hour, played, publish, revoke
 from tests.support.forked_logs import cut, work
 from tests.support.ledger_files import tree, voted_away
-from tests.support.memory_ledger import Files, key
+from tests.support.memory_ledger import Files, World, key
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with
 
@@ -91,19 +91,35 @@ def test_the_scope_begins_with_the_verdict(sheets: Sheets, year: Year) -> None:
     scope = dict(cells(sheets["Scope"], "Item", "Statement"))
     assert scope["Covers"] == "2026-09-04 00h to 2027-10-11 08h UTC"
     assert scope["Id of the ledger"] == year.world.ledger_id.hex() and "--earlier" in scope["Repeat"]
-    assert scope["Exceptions"] == "5" and "counts as 4" in scope["Entries"]
+    assert scope["Exceptions"] == "4" and "counts as 4" in scope["Entries"]
 
 
-def test_the_exceptions_are_the_thefts_the_repair_and_the_absent_witness(sheets: Sheets) -> None:
+def test_the_exceptions_are_the_thefts_the_repair_and_the_wait_and_name_no_witness(sheets: Sheets) -> None:
     findings = [re.sub("[0-9a-f]{16}", "K", row["Finding"]) for row in sheets["Exceptions"]]
     assert [" ".join(text.split()) for text in findings] == [
         "The key K was reported stolen on 6 Nov 2026. Suspect entries: 3.",
         "The key K was reported stolen on 22 Jan 2027. Suspect entries: 0.",
         "5 Mar 2027: test/district/2 began with a repair (the log had two histories). Entries kept of era 1: "
-        "18, moved: 1, rejected: 1.",
+        "18, moved: 1, rejected: 1. The rejected entries are no longer part of the log.",
         "Entry sport/1/4 of 10 Jun 2027 was left uncertified for 122 days or longer.",
-        "centre cosigned entry sport/1/4 of 10 Jun 2027 only after 122 days.",
     ]
+
+
+def test_scope_and_logs_say_how_long_entries_may_have_been_uncertified(sheets: Sheets) -> None:
+    waits = [text for item, text in cells(sheets["Scope"], "Item", "Statement") if "possible wait" in item]
+    assert len(waits) == 2 and all("may have been uncertified for up to" in text for text in waits)
+    for agency, longest in cells(sheets["Logs"], "Agency", "Possible wait, hours"):
+        assert longest == max(cells(sheets["Entries"], "Possible wait, hours", agency=agency))[0]
+
+
+def test_a_vote_reads_as_words(tmp_path: Path) -> None:
+    world = World(format=3)
+    earlier = world.tree()
+    world.next_roster(world.root_names | {"lyceum": "lyceum root"}, format=4)
+    world.logs.pop("lyceum")
+    printed = say(*words_for(tmp_path, world.ledger_id, world.tree(), earlier), code=None)
+    added = printed.partition("Added since:")[2]
+    assert "Add agency lyceum" in added and "Log each correction" in added and not set("→{") & set(added)
 
 
 def test_the_logs_count_the_entries_of_all_eras(sheets: Sheets) -> None:
@@ -212,7 +228,7 @@ def test_the_witnesses_have_their_delays_from_both_dossiers(sheets: Sheets) -> N
     assert cells(sheets["Witnesses"], *headings, agency="sport") == [
         ("centre", "sport/1/2", "within a day", 0, START, "no"),
         ("district", "sport/1/2", "within a day", 0, START, "no"),
-        ("centre", "sport/1/4", "late", 122 * 24, at("2027-10-10 10"), "yes"),
+        ("centre", "sport/1/4", "after a day or more", 122 * 24, at("2027-10-10 10"), "yes"),
         ("district", "sport/1/4", "within a day", 0, at("2027-06-10 10"), "yes"),
     ]
     assert len(sheets["Witnesses"]) == 12

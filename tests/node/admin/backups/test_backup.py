@@ -17,7 +17,7 @@ from cli.commands.agency.agency_prompts import copy_check
 from ledger.errors import Conflict, Malformed, StoreError, VerificationError, WrongPassphrase
 from ledger.verify.ledger import quiet
 from node.admin.backups import backup, backup_file
-from node.admin.backups.backup import back_up, check_backup, place_warnings
+from node.admin.backups.backup import back_up, backups_in, check_backup, place_warnings
 from node.admin.folder.file_checks import damage_findings
 from node.admin.repair.restore import plan_restore, staged_backup
 from node.admin.server.doctor import examine_directory
@@ -524,3 +524,10 @@ def test_a_large_table_on_a_server_is_backed_up(
     monkeypatch.setitem(postgres_module._SETTINGS, "idle_in_transaction_session_timeout", "200ms")
     monkeypatch.setattr(SqliteDatabase, "pages", read_slowly)
     assert check_backup(*back_up_now(agency), PASSPHRASE, quiet).size == 3
+
+
+def test_a_backup_from_the_future_is_the_first_to_go(tmp_path: Path) -> None:
+    paths = [tmp_path / f"district-{year}-01-01-000000.backup" for year in (2099, 2001, 2002)]
+    for path in paths:
+        path.touch()
+    assert backups_in(tmp_path, "district") == paths
