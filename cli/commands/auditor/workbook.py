@@ -5,6 +5,7 @@ number. The file gets its name only when it is complete.
 """
 
 import datetime
+import math
 import shutil
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack
@@ -25,6 +26,8 @@ CELL_CHARS_MAX = 16_000
 """A cell holds 32,767 UTF-16 units, and a character can take two. The library would cut in silence."""
 _DAY_FORMATS = {"en": "yyyy-mm-dd", "ru": "dd.mm.yyyy"}
 _CELL = {"align": "left", "valign": "top", "indent": 1}
+_PAGE_CHARS = 180
+"""The width of the columns on a printed page, at which the type is still about 7 points."""
 _LINE_POINTS = 15
 _LINES_MAX = 27
 """A row is at most 409 points high."""
@@ -89,7 +92,10 @@ class _Sheets:
         sheet.freeze_panes(1, 0)
         sheet.repeat_rows(0)
         sheet.set_landscape()
-        sheet.fit_to_pages(1, 0)
+        pages = math.ceil(sum(column.width for column in table.columns) / _PAGE_CHARS)
+        sheet.fit_to_pages(pages, 0)
+        if pages > 1:
+            sheet.repeat_columns(0, 1)
         lines = max(len(wrap(translated(column.title), column.width - 4)) for column in table.columns)
         sheet.set_row(0, _LINE_POINTS * lines)
         for place, column in enumerate(table.columns):
