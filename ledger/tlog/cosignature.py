@@ -33,7 +33,8 @@ TIMESTAMP_BYTES = 8
 WITNESS_TYPES = {TYPE_COSIGNATURE: SIGNATURE_BYTES, TYPE_ML_DSA: ML_DSA_SIGNATURE_BYTES}
 """The types of witnesses' keys, each with the length of its signatures."""
 
-_NAME_BYTES_MAX = 255
+NAME_BYTES_MAX = 255
+"""Longest name and origin in the message of type 06."""
 
 CHECKED_KEPT = 4096
 """Size of the cache of checked signatures. A line is checked when it arrives, and again when it is counted;
@@ -114,7 +115,7 @@ def _has_signed(witness: NoteVerifier, checkpoint_text: str, timestamp: int, sig
     checkpoint = parse_checkpoint(checkpoint_text)
     name = witness.name.encode()
     origin = checkpoint.origin.encode()
-    if max(len(name), len(origin)) > _NAME_BYTES_MAX:
+    if max(len(name), len(origin)) > NAME_BYTES_MAX:
         return False
     cosigner = bytes([len(name)]) + name + timestamp.to_bytes(TIMESTAMP_BYTES)
     subtree = bytes([len(origin)]) + origin + bytes(8) + checkpoint.size.to_bytes(8) + checkpoint.root

@@ -546,6 +546,7 @@ def test_a_link_survives_messengers(phone: Browser, county: County) -> None:
     assert phone.complaints(but=["404"]) == []
 
 
+@pytest.mark.long
 def test_no_printout_has_the_secret_of_a_slip(phone: Browser, county: County, tmp_path: Path) -> None:
     """Both browsers print the page's address in the margin.
 

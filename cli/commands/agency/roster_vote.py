@@ -70,7 +70,7 @@ class _Proposal:
     "--record-schema",
     "schema_source",
     metavar="COUNTRY|FILE",
-    help="Propose this file of kinds, which extends the ledger's present kinds.",
+    help="Propose these kinds of records, which extend the ledger's present kinds.",
 )
 @click.option(
     "--leave",

@@ -22,6 +22,8 @@ MEANINGS = {
     "--issuer": "issuer|examination office",
     "--key": "(staff|public) key",
     "--kinds": "kinds of records",
+    "--last-write-day": "last day on which staff",
+    "--leave": "an agency",
     "--ledger": "ledger id",
     "--ledger-name": "name of the ledger",
     "--listen": "address and port",

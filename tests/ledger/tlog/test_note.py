@@ -300,7 +300,7 @@ def test_a_note_is_not_made_of_other_lines(lines: list[str]) -> None:
 
 
 @pytest.mark.parametrize(
-    ("type_number", "key_bytes"), [(0, 32), (2, 32), (3, 32), (6, 1_312), (1, 31), (4, 33), (300, 32)]
+    ("type_number", "key_bytes"), [(0, 32), (2, 32), (3, 32), (6, 32), (1, 31), (4, 33), (300, 32)]
 )
 def test_a_verifier_of_another_form_is_malformed(type_number: int, key_bytes: int) -> None:
     with pytest.raises(Malformed):

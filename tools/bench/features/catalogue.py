@@ -31,6 +31,7 @@ UNTIMED: Mapping[Interface, Mapping[str, tuple[str, ...]]] = {
             "roster leave",
             "roster resume",
             "roster show",
+            "roster vote",
         ),
         _AFTER_LOSS: ("outbox discard", "outbox only-here", "repair", "repair show", "staff give-up"),
         "It has its own sample school.": ("demo", "demo fork"),
