@@ -1,5 +1,6 @@
 """``pledger workspace colleagues``: sets up the exchange with colleagues on a computer without the office."""
 
+from collections.abc import Mapping
 from pathlib import Path
 
 import click
@@ -110,6 +111,17 @@ def colleagues_command(
     _show_colleagues(session, taken)
 
 
+def _awaited_line(sent: Mapping[str, str], today: str) -> str:
+    if sent["until"] < today:
+        return f"{sent['check_code']}  {sent['name']}: {say('no answer, and the check code has expired')}"
+    return say(
+        "{code}  {name}: no answer yet; the code is valid until {day}",
+        code=sent["check_code"],
+        name=sent["name"],
+        day=sent["until"],
+    )
+
+
 def _show_colleagues(session: Session, taken: int) -> None:
     known = read_colleagues(session.store)
     key = session.signer.public_key.hex()
@@ -122,16 +134,10 @@ def _show_colleagues(session: Session, taken: int) -> None:
     awaited = [
         {"check_code": sent.code, "name": sent.terms.name, "until": day_of(sent.last_day).isoformat()}
         for sent in known.greetings
-        if day_of(sent.last_day) >= session.now().date()
     ]
-    expired = [sent.terms.name for sent in known.greetings if day_of(sent.last_day) < session.now().date()]
     lines = [say("Your key: {key}", key), say("Shared folder: {folder}", known.folder or "-")]
     if code:
         lines.append(say("Read this check code out to the colleague who adds you: {code}", code))
-    if expired:
-        lines.append(
-            say("No answer came in time from: {names}. Ask for a new check code.", ", ".join(expired))
-        )
     if stage == "contested":
         lines.append(say("Two people have used your check code. Get a new one with --join."))
     output.show(
@@ -146,15 +152,7 @@ def _show_colleagues(session: Session, taken: int) -> None:
         },
         *lines,
         *(f"{one.key.hex()}  {one.name}" for one in known.all),
-        *(
-            say(
-                "{code}  {name}: no answer yet; the code is valid until {day}",
-                code=one["check_code"],
-                name=one["name"],
-                day=one["until"],
-            )
-            for one in awaited
-        ),
+        *(_awaited_line(one, session.now().date().isoformat()) for one in awaited),
     )
 
 

@@ -120,9 +120,16 @@ def test_two_agencies_leave_and_the_second_needs_a_recovery_key_at_each_voter(fo
     centre, district, sport, youth = four.values()
     vote(youth, "--leave", "youth", answer="n\n", code=130)
     accept(youth, youth.grant())
+    vote(youth, "--leave", "youth")
+    say("roster", "resume", "--dir", youth.directory)
+    wait_for(lambda: status(centre)["votes"]["proposals"] == [])
     assert "0 of 3 votes" in vote(youth, "--leave", "youth") and youth.status()["waiting"]
     assert all("Remove agency youth" in vote(one) for one in (centre, district, sport))
     wait_for(lambda: {newest(one).version for one in four.values()} == {2})
+
+    invitation = ask("invite", "--dir", centre.directory)["invitation"]
+    again = ("--agency", "youth", "--agency-title", "Youth anew", "--dir", "anew", "--no-wait", "--yes")
+    assert "youth has left the ledger" in say("join", invitation, *again, code=2)
 
     recovery = key("recovery").public_key.hex()
     assert "needs a --recovery-key" in vote(sport, "--leave", "sport", code=2)

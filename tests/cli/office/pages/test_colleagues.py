@@ -7,7 +7,9 @@ import pytest
 
 from pledger.workspace.store.local.colleagues import read_colleagues
 from pledger.workspace.sync.joining import ask_for_rights
+from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.moved_clock import MovedClock
 from tests.support.office_client import unlocked_office
 from tests.support.pupil_changes import at_work
 
@@ -74,3 +76,12 @@ def test_a_club_gets_names_by_check_codes(clerk: Clerk, tmp_path: Path) -> None:
         assert ERROR in office.html and not club.register().pupils
         office.press("Load the file", files=file, sender=sender)
     assert list(club.register().pupils) == ["7b-01"]
+
+
+@pytest.mark.slow
+def test_the_command_says_when_a_code_has_expired(clerk: Clerk, nodes: Nodes, monkeypatch, tmp_path) -> None:
+    clock = MovedClock(monkeypatch, clerk.agency, nodes)
+    added = clerk.type("workspace", "colleagues", "--add", UNKNOWN, "--shared-folder", tmp_path)
+    assert "no answer yet" in added.stdout
+    clock.later(days=60)
+    assert "the check code has expired" in clerk.type("workspace", "colleagues").stdout
