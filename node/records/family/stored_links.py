@@ -18,6 +18,7 @@ from ledger import codec
 from ledger.days import day_number, day_of
 from ledger.origin import Place
 from ledger.schema.record_types import ends_in, school_year
+from node.records.store.checksums import Checksums
 from node.records.store.datakeys import KeyStore
 from node.records.store.sealed_table import Parts, SealedTable
 from node.scheduler import Steps
@@ -43,6 +44,7 @@ SCHEMA = Schema(
         (
             "ALTER TABLE link ADD COLUMN sealed_nonce BLOB",
             "ALTER TABLE link ADD COLUMN kept_until INTEGER",
+            "ALTER TABLE link ADD COLUMN checksum INTEGER",
             "DROP INDEX IF EXISTS link_by_end",
             "CREATE INDEX link_to_clear ON link (until) WHERE sealed IS NOT NULL AND kept_until IS NULL",
             "CREATE INDEX link_to_forget ON link (kept_until) WHERE sealed IS NOT NULL",
@@ -133,9 +135,25 @@ def link_table(database: Database, keys: KeyStore) -> SealedTable:
 
 @dataclass(frozen=True, slots=True)
 class StoredLinks:
-    """Changes the content of stored links. On PostgreSQL, a reader may note a visit at any moment."""
+    """Writes stored links. On PostgreSQL, a reader may note a visit at any moment."""
 
     table: SealedTable
+
+    def add(self, key: bytes, owner: bytes, link: Link, until: int) -> None:
+        """Store a new link, inside the caller's transaction."""
+        sealed = self.table.seal(link.parts())
+        self._sums.insert(key=key, owner=owner, until=until, openings=0, **sealed)
+
+    def set_last_days(self, days: Mapping[bytes, int]) -> None:
+        """Change ``until`` of the links with these keys, durably."""
+        if days:
+            with self.table.database.transaction():
+                for key, until in days.items():
+                    self._sums.update("key = ?", key, until=until)
+
+    @property
+    def _sums(self) -> Checksums:
+        return Checksums(self.table.database, "link")
 
     def note(self, key: bytes, change: Callable[[Link], Link]) -> None:
         """Change a link's history durably."""
@@ -173,7 +191,8 @@ class StoredLinks:
                 rows += table.find("key = ?", key, columns="key, owner, data_key, sealed")
         with table.database.transaction():
             for parts, key, _, _, sealed in rows:
-                self._seal_anew(key, Link.of(*parts).cleared(), sealed, kept_until)
+                if self._seal_anew(key, Link.of(*parts).cleared(), sealed):
+                    self._sums.update("key = ?", key, kept_until=kept_until)
         table.keys.erase([data_key for *_, data_key, _ in rows])
         unreadable = f"kept_until IS NULL AND key IN ({','.join('?' * len(keys))})"
         table.destroy(unreadable, *keys, keeps_rows=True)
@@ -187,14 +206,11 @@ class StoredLinks:
         for key in newest_first[ENDED_MAX:]:
             self.table.destroy("key = ?", key, keeps_rows=True, is_urgent=False)
 
-    def _seal_anew(self, key: bytes, link: Link, old: bytes, kept_until: int | None = None) -> bool:
+    def _seal_anew(self, key: bytes, link: Link, old: bytes) -> bool:
         """Store a link under a new data key, unless its row has changed. The caller erases the old key."""
         new = self.table.seal(link.parts())
-        command = (
-            "UPDATE link SET data_key = ?, sealed = ?, sealed_nonce = NULL, "
-            "kept_until = COALESCE(kept_until, ?) WHERE key = ? AND sealed = ?"
-        )
-        return self.table.database.write(command, (new["data_key"], new["sealed"], kept_until, key, old)) == 1
+        command = "UPDATE link SET data_key = ?, sealed = ?, sealed_nonce = NULL WHERE key = ? AND sealed = ?"
+        return self.table.database.write(command, (new["data_key"], new["sealed"], key, old)) == 1
 
 
 def _last_kept_day(day: int) -> int:

@@ -30,7 +30,7 @@ from ledger.days import day_number
 from ledger.records.paper import HASH_BYTES
 from ledger.records.record import Record, parse_record
 from ledger.records.requests import Envelope, parse_envelope
-from node.records.store.checksums import COVERED, Checksums
+from node.records.store.checksums import Checksums
 from node.records.store.datakeys import KeyAbsence, KeyStore
 from node.records.store.outages import Outages
 from node.records.store.sealed_table import SealedTable
@@ -80,6 +80,7 @@ SCHEMA = Schema(
             "ALTER TABLE unconfirmed ADD COLUMN checksum INTEGER",
             "CREATE TABLE outage (began_ms INTEGER PRIMARY KEY, ended_ms INTEGER NOT NULL)",
         ),
+        ("ALTER TABLE erasure_reason ADD COLUMN checksum INTEGER",),
     ),
 )
 NamesOf = Callable[[Record], Iterable[str | bytes]]
@@ -187,11 +188,6 @@ class AccessJournal:
         if is_shared:  # here, because the node also runs if `tag_for_readers` fails
             with database.transaction():
                 self._row_sums.update("about = ?", b"", about=None)
-
-    def add_checksums(self) -> None:
-        """Give the rows of an older release their checksums, durably."""
-        for table in COVERED:
-            Checksums(self._database, table).add_missing()
 
     def add(self, record: Record, repeated: bytes | None = None) -> None:
         """Store an access record. If a row already has the keyed hash ``repeated``, only raise its count."""
@@ -422,7 +418,8 @@ class AccessJournal:
 
     def add_note(self, pseudonym: bytes, topic: str, note: bytes) -> None:
         """Store a note about a pupil. The notes of all topics share the table of the reasons for erasures."""
-        self._reasons.add((pseudonym, note), pupil=self._tag(pseudonym, topic))
+        sealed = self._reasons.seal((pseudonym, note))
+        Checksums(self._database, "erasure_reason").insert(pupil=self._tag(pseudonym, topic), **sealed)
 
     def notes(self, pseudonym: bytes, topic: str) -> list[bytes]:
         rows = self._reasons.find("pupil = ? ORDER BY data_key", self._tag(pseudonym, topic))

@@ -1,8 +1,8 @@
-"""Keeps a checksum of the open columns by which a family's request is found, until the log has the request.
+"""Keeps a checksum of the open columns in the tables with families' decisions.
 
 An encrypted column has its authentication tag. A flipped bit in an open column would pass unnoticed, and make
-a request look logged, expired or another school's. Rows of older releases have no checksum until the node's
-next start (`Checksums.add_missing`).
+a request look logged or another school's, or a disabled link valid. Rows of older releases have no checksum
+until the node's next start (`add_checksums`).
 """
 
 import zlib
@@ -16,6 +16,10 @@ COVERED = {
     "access_journal": ("number", "data_key", "is_settled", "pupil", "about"),
     "erasure_asked": ("act", "due", "school"),
     "unconfirmed": ("request", "last_day", "data_key", "new_key", "asker"),
+    "erasure_reason": ("pupil",),
+    "link": ("key", "owner", "until", "openings", "kept_until"),
+    "loss": ("number", "id", "day", "since", "era", "size", "is_over", "reason"),
+    "since_loss": ("fact",),
 }
 """The columns that the column ``checksum`` of a table covers, the primary key first. Stored rows depend on
 their order."""
@@ -73,6 +77,12 @@ class Checksums:
         values = (row.get(name) for name in COVERED[self.table])
         text = " ".join(f"x{value.hex()}" if isinstance(value, bytes) else str(value) for value in values)
         return zlib.crc32(text.encode())
+
+
+def add_checksums(database: Database) -> None:
+    """Give the rows of an older release their checksums, durably."""
+    for table in COVERED:
+        Checksums(database, table).add_missing()
 
 
 def damaged_row(database: Database, table: str) -> Damaged:
