@@ -96,6 +96,6 @@ def test_a_replica_with_older_tables_is_upgraded_and_one_with_later_tables_is_re
     loss = (1, b"id", 1, 1, 1, 1, 0)
     unpacked(tmp_path / "older", {"versions": VERSIONS | {"losses": 2}, **rows("loss", *loss)})
     with SqliteDatabase(tmp_path / "older" / "node" / "log.db", SCHEMAS) as database:
-        assert database.rows("SELECT * FROM loss") == [(*loss, None)]
+        assert database.rows("SELECT * FROM loss") == [(*loss, None, None)]
     with pytest.raises(LaterVersion):
         unpacked(tmp_path / "later", {"versions": VERSIONS | {"losses": VERSIONS["losses"] + 1}})
