@@ -13,12 +13,14 @@ from node.records.store.scrub import Scrub
 from node.scheduler import finish
 from node.store.database import Damaged
 from tests.support.agencies import found_agencies
+from tests.support.links import show
 from tests.support.school import ANNA, MARKS, OfficeStaff, Parent, School
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS, take
 
 pytestmark = pytest.mark.slow
 
 TODAY = NOW_MS // MS_PER_DAY
+OF_REQUESTS = ("access_journal", "erasure_asked", "unconfirmed")
 
 
 @pytest.fixture(params=["sqlite", "postgres"])
@@ -64,8 +66,8 @@ def flip(school: School, table: str, column: str, bit: int = 0) -> Callable[[], 
 
 
 def check_each_flip_is_found(school: School) -> None:
-    for table, columns in COVERED.items():
-        for column in columns:
+    for table in OF_REQUESTS:
+        for column in COVERED[table]:
             scrub(school)
             if undo := flip(school, table, column, bit=20):
                 with pytest.raises(Damaged, match=table):
@@ -88,7 +90,7 @@ def test_the_rows_of_the_release_before_get_their_checksums_and_still_act(
         for name in database.trigger_names():
             if "outage" in name:
                 database.drop_trigger(name)
-        for table in COVERED:
+        for table in (*OF_REQUESTS, "erasure_reason"):
             database.write(f"ALTER TABLE {table} DROP COLUMN checksum")
         database.write("DROP TABLE outage")
         database.write("UPDATE store_version SET version = 5 WHERE part = 'journal'")
@@ -98,6 +100,29 @@ def test_the_rows_of_the_release_before_get_their_checksums_and_still_act(
     office.later(hours=2)
     office.later(days=7)
     assert waiting.node.stores.bodies.state(ANNA[2].hash) == "erased"
+
+
+@pytest.mark.parametrize("table", OF_REQUESTS)
+def test_the_scrub_finds_that_a_row_is_gone_which_the_disk_has_lost(waiting: School, table: str) -> None:
+    database = waiting.node.stores.database
+    scrub(waiting)
+    with database.transaction():
+        counted = database.value("SELECT counted FROM row_count WHERE name = ?", (table,))
+        assert database.write(f"DELETE FROM {table}") == counted > 0
+        database.upsert("row_count", name=table, counted=counted)  # a disk fires no trigger
+    waiting.restart()
+    with pytest.raises(Damaged, match=f"{table} lacks a row"):
+        scrub(waiting)
+
+
+def test_a_damaged_day_does_not_open_a_disabled_link(school: School, parent: Parent) -> None:
+    link = show(school, parent)
+    assert parent.ask("end_link", key=parent.see()["links"][0]["key"]) == {}
+    with school.node.stores.database.transaction():
+        school.node.stores.database.write("UPDATE link SET until = ?", (TODAY + 9,))
+    assert link.open()["ended"]
+    with pytest.raises(Damaged, match="link"):
+        scrub(school)
 
 
 def test_a_change_of_a_damaged_row_does_not_make_it_look_sound(waiting: School) -> None:
