@@ -126,8 +126,8 @@ def _term_changes(previous: Roster, roster: Roster) -> Iterator[str]:
 
 
 def _has_old_admissions(roster: Roster) -> bool:
-    day = roster.record_schema.kinds["enrolment"].schema["properties"]["date"]
-    return bool(day.get("pattern") == WIDE_DAYS)
+    kind = roster.record_schema.kinds.get("enrolment")
+    return kind is not None and kind.schema["properties"].get("date", {}).get("pattern") == WIDE_DAYS
 
 
 def upgrade_warning(roster: Roster) -> str:

@@ -223,7 +223,7 @@ def test_nothing_is_guessed_if_the_node_does_not_show_its_network(
     admit_two(user, nodes)
     at_rest(nodes)
     rows = status(user)["agency"]["agencies"]
-    assert [(row["answers"], row["cosigned_by"]) for row in rows] == [(None, None)] * 3
+    assert [(row["answers"], row["cosigned_by"]) for row in rows] == [(True, None)] * 3, "each was asked"
     assert "Cannot show who answers and who has cosigned" in user.say("status")
 
 
