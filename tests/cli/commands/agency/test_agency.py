@@ -210,7 +210,7 @@ def test_a_card_that_makes_no_sense_is_refused(district: Agency) -> None:
 
 def test_a_card_of_another_root_key_is_refused(district: Agency, nodes: Nodes, tmp_path: Path) -> None:
     nodes.serve(district)
-    draft = drafted(district, "--url", "http://127.0.0.1:2")
+    draft = drafted(district, "--url", "http://127.0.0.1:2", "--untried")
     write_secret(tmp_path / "other.key", "a thief", "root")
     entry = tmp_path / "card.entry"
     ask("agency", "sign", draft, "--root-key", tmp_path / "other.key", "-o", entry, *registrar())

@@ -19,7 +19,7 @@ DRAFTS = {
 }
 """The command that drafts each kind, and what the last step says."""
 FOREIGN = {
-    "card": (["--yes", "--recovery-key-file 'my draft'"], ["--ignore-other-copy", "--peer a=b"]),
+    "card": (["--overrule", "--recovery-key-file 'my draft'"], ["--ignore-other-copy", "--peer a=b"]),
     "repair": (["--cut-off", "--overrule"], ["--url http://a.example", "--stolen-on 2026-01-01"]),
     "roster": (
         [f"--registrar {'0' * 64}", "--cut-off --recovery-key-file 'my draft'"],
