@@ -180,7 +180,7 @@ class FamilyView:
             "today": today.isoformat(),
             "about": self.about(portfolio),
             "pupil": _pupil_value(portfolio),
-            "key": key_value(key, held, today),
+            "key": key_value(key, held, today) | {"opened_hour": opened_hour(key, held)},
             "keys": [
                 key_value(one, held, today) | {"opened_hour": opened_hour(one, held)}
                 for one in all_family_keys(portfolio)
