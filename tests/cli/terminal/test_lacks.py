@@ -168,6 +168,7 @@ def test_an_error_about_the_root_passphrase_names_the_sheet(
         "card",
         "--url",
         "http://127.0.0.1:9",
+        "--untried",
         "--root-key",
         user.directory / "keys/root.key",
         code=code,
