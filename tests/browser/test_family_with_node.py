@@ -68,7 +68,7 @@ def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, addr
     browser.press("Forbid it", "The restriction now applies")
     browser.press("Back", HOME)
     undo_all(browser)
-    assert marks(browser) == set()
+    assert [mark.partition(" on ")[0] for mark in marks(browser)] == ["Undone by you"]
     browser.open(address)
     type_digits(browser, digits)
 
@@ -93,7 +93,7 @@ def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(
     browser.press("Erase", "The records are hidden")
     browser.press("Back", HOME)
     undo_all(browser)
-    assert marks(browser) == set()
+    assert [mark.partition(" on ")[0] for mark in marks(browser)] == ["Undone by you"]
     begin(browser, "New digits", "Write these 16 digits on your slip")
     digits = write_down(browser)
     browser.press("Open the slip", HOME)

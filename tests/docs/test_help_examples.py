@@ -108,6 +108,7 @@ class Reader:
         """Return the words of an example, with this test's folders, address and values."""
         line = re.sub(r"\b[A-Z_]{3,}\b", lambda word: self.known.get(word[0], word[0]), example)
         line = line.replace("http://127.0.0.1:8700", self.user.url)
+        line = line.replace("https://new.example", self.user.url.replace("127.0.0.1", "localhost"))
         return [f"{self.folder}{word}" if word.startswith("/") else word for word in shlex.split(line)]
 
     def type(self, example: str) -> None:
@@ -172,11 +173,6 @@ def prepare_sample(reader: Reader) -> None:
     reader.type(examples_of("export")[0])
 
 
-def restart_node(reader: Reader) -> None:
-    reader.node.stop()
-    reader.node = reader.user.serve(reader.nodes)
-
-
 def prepare_restore(reader: Reader) -> None:
     """Stop the node, and read its passphrase on the sheet."""
     reader.node.stop()
@@ -187,6 +183,7 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
     "import": write_lists,
     "kinds kinds.toml": write_kinds,
     "roster draft --next": write_kinds,
+    "roster vote --record-schema": write_kinds,
     "correct": Reader.add_award,
     "withdraw": Reader.add_award,
     "verify RECORD": Reader.add_award,
@@ -203,7 +200,6 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
     "roster draft lyceum": lambda reader: reader.type(examples_of("agency new")[0]),
     "agency sign roster-2": lambda reader: reader.type(examples_of("roster draft")[1]),
     "agency sign roster.json": lambda reader: reader.user.run(*reader.words(examples_of("roster draft")[0])),
-    "agency post card": restart_node,
     "node restore": prepare_restore,
     "workspace backup-folder": lambda reader: reader.user.environment.update(PLEDGER_BACKUP_FOLDER=None),
 }

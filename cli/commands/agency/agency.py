@@ -179,6 +179,7 @@ def passphrase(
     "card",
     "pledger agency card --url https://new.example --root-key /media/stick/root.key",
     "pledger agency card --rotate witness --rotate node --root-key /media/stick/root.key",
+    "pledger agency card --rotate witness -o card.draft",
 )
 @click.option(
     "--rotate", multiple=True, type=click.Choice(ROTATED), help="Which of the agency's keys to replace."
