@@ -112,7 +112,8 @@ def test_each_share_names_its_recipient_and_its_end(browser: Browser, slip: Coun
     assert browser.missing(["Wrenshire Music Service", music_ends]) == []
     browser.press("Undo", "The request is undone")
     browser.press("Back", NAME)
-    assert browser.texts("[data-decision=share]") == [sport]
+    lasting, stopped = browser.texts("[data-decision=share]")
+    assert lasting == sport and "Wrenshire Music Service" in stopped and "Stopped by you on" in stopped
 
 
 def test_the_preview_is_the_readers_page_and_only_readers_count(browser: Browser, slip: CountySlip) -> None:

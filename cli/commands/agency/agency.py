@@ -58,6 +58,7 @@ from node.admin.folder.foreign_cards import find_foreign_cards
 from node.admin.folder.keys import ROTATED, apply_passphrase_change, plan_passphrase_change
 from node.admin.folder.new_address import try_address
 from node.admin.folder.setup import ChosenPassphrases, make_agency
+from node.admin.reach.local_address import own_client
 from node.directory.config import load_config, parse_config
 from node.directory.own_cards import note_own_cards
 from node.directory.rosters import load_rosters
@@ -69,7 +70,7 @@ from pledger.base.keyfile import (
 )
 from pledger.errors import Usage
 from pledger.i18n import say
-from pledger.protocol.node_name import NodeName
+from pledger.protocol.node_name import NodeName, fetch_identity
 
 
 @command(
@@ -244,6 +245,9 @@ def card(
     following = plan.draft.card
     table = records_table(plan.draft.ledger_id, [following], plan.before)
     if key_file:
+        if not plan.rotation.is_stored:  # store no keys for a card that cannot be posted
+            with own_client(config) as client:
+                client.run(fetch_identity())
         output.remark_parts(table)
     root = unlock_root_key(key_file, root_passphrase_file) if key_file else None
     draft = apply_card(plan, passphrase_for(plan.rotation, directory, passphrase_file))

@@ -109,7 +109,7 @@ def test_a_card_that_cannot_be_posted_at_once_changes_nothing(tmp_path: Path, wo
     directory = founded(tmp_path)["district"].directory
     files = {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
     root = directory / "keys" / "root.key"
-    assert ask("agency", "card", *words, "--root-key", root, "--dir", directory, code=None)["exit_code"] < 3
+    ask("agency", "card", *words, "--root-key", root, "--dir", directory, code=5 if "node" in words else 2)
     assert {path: path.read_bytes() for path in files} == files
 
 
