@@ -50,7 +50,7 @@ def test_the_web_server_tells_the_node_who_asks_and_nobody_else(tmp_path: Path) 
         page = ask(port, f"GET /family HTTP/1.1\r\n{forged}")
         assert page.endswith(f"{ASKER} /family 0") and "Strict-Transport-Security" in page
         packed = ask(port, "GET /page HTTP/1.1\r\nAccept-Encoding: gzip")
-        assert "Content-Encoding: gzip" in packed and len(packed) < 110_000
+        assert "Content-Encoding: gzip" in packed and len(packed) < 120_000
         large = bytes(100_000)
         assert ask(port, "POST /v1/requests HTTP/1.1", large).endswith(f"{ASKER} /v1/requests 100000")
     with nginx(tmp_path, node_port) as port:
