@@ -115,8 +115,7 @@ def test_a_kind_that_no_access_record_can_name_is_reported_and_mended(
     monkeypatch.chdir(tmp_path)
     with ending("schema", agency) as remedy:
         assert "chess" in remedy.text
-        remedy.type("touch empty.toml")
-        vote(agency, tmp_path / "next.json")
+        remedy.type("touch empty.toml", ROOT_KEY=agency.directory / "keys" / "root.key")
     wait_for(lambda: adopted_version(agency) == 2, "the node to adopt the roster")
     assert "Open" in clerk.type("portfolio", "7a-01").output
 
