@@ -15,7 +15,7 @@ from pledger.i18n import say
 
 def outlook_lines(outlook: Outlook) -> list[str]:
     """Return a line about stopping the node, and one about restoring it."""
-    own = say("Until it runs again, your schools' entries wait, and your families' pages and links are off.")
+    own = say("Until it runs again, your staff's entries wait, and your families' pages and links are off.")
     verdict = say("This node may stop now.") if outlook.may_stop else say("A stop now would hold up others.")
     return [" ".join([verdict, *_costs_of_stop(outlook), own]), _restore_line(outlook)]
 
