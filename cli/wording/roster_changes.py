@@ -25,13 +25,6 @@ _EXPLAINED = {
 no change is left out."""
 
 
-def describe_changes(previous: Roster, roster: Roster) -> list[str]:
-    """Return a heading and `changes_in_words`, with what the voters have to do afterwards."""
-    changes = [*changes_in_words(previous, roster), *rights_lines(previous, roster)]
-    heading = say("Changes in version {version} of the roster:", roster.version)
-    return [heading, *(f"  {change}" for change in changes or [say("Nothing changes.")])]
-
-
 def changes_in_words(previous: Roster, roster: Roster) -> list[str]:
     """Return all that a roster changes, in words. Keys and hashes are named, but not printed."""
     changes = [*_agency_changes(previous, roster), *_term_changes(previous, roster)]
@@ -144,14 +137,3 @@ def last_write_text(roster: Roster) -> str:
     if roster.last_write_day is None or roster.last_write_day > day_number(datetime.date.max):
         return say("There is no end date for writing records.")
     return say("Staff may write until {day}.", day_of(roster.last_write_day))
-
-
-def rights_lines(previous: Roster, roster: Roster) -> list[str]:
-    """Return how staff get the right to the kinds that a roster adds, if it adds any."""
-    new = [name for name in roster.record_schema.kinds if name not in previous.record_schema.kinds]
-    text = say(
-        "Staff need the right to the new kinds ({kinds}). Once the version is in force, each agency's "
-        "registrar gives it to all who had the right to all kinds: pledger staff renew --widen",
-        ", ".join(new),
-    )
-    return [text] if new else []

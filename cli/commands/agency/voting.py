@@ -10,6 +10,7 @@ from cli.commands.agency.roster_steps import describe_review
 from cli.commands.agency.roster_text import (
     ballot_lines,
     ballot_value,
+    describe_changes,
     describe_members,
     proposal_text,
     voters_text,
@@ -18,7 +19,6 @@ from cli.terminal import output
 from cli.terminal.lacks import Lack, lack_of_yes
 from cli.terminal.options import dir_words
 from cli.terminal.prompts import check_wanted
-from cli.wording.roster_changes import describe_changes
 from node.admin.membership.ballots import VotePlan, cast_votes, wait_until_shown
 from node.admin.membership.log_ends import voting_on
 from node.admin.membership.roster_votes import vote_as_agency

@@ -23,7 +23,7 @@ from cli.commands.agency.new_agency import (
     sheet_of,
 )
 from cli.commands.agency.node_commands import NodeCommands
-from cli.commands.agency.roster_text import describe_members
+from cli.commands.agency.roster_text import describe_changes, describe_members
 from cli.commands.agency.signed_records import records_table
 from cli.commands.start.first_clerk import (
     FirstClerk,
@@ -37,7 +37,6 @@ from cli.terminal import output
 from cli.terminal.lacks import Lack, check_complete, invitation_lack, lack_of_yes
 from cli.terminal.options import dir_words, is_typed, now, parse_networks
 from cli.terminal.prompts import check_wanted, lack_of_passphrase, take_passphrase
-from cli.wording.roster_changes import describe_changes
 from ledger.governance.roster import Roster
 from node.admin.folder import setup
 from node.admin.folder.agency import check_new_key_file, free_loopback_url

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from cli.wording.roster_changes import describe_changes
+from cli.commands.agency.roster_text import describe_changes
 from ledger.governance.roster import _AgencyJson, parse_roster
 from tests.support.memory_ledger import World
 
