@@ -78,6 +78,7 @@ def true_records() -> list[tuple[object, ...]]:
     return records
 
 
+@pytest.mark.long
 def test_each_list_takes_at_most_nine_actions(tmp_path: Path, nodes: Nodes) -> None:
     user = NewUser(tmp_path / "home", environment={"PLEDGER_PASSPHRASE": PASSPHRASE})
     user.init("--lang", "ru", "--school-title", "Школа № 7")

@@ -149,6 +149,7 @@ def test_a_killed_office_loses_nothing_and_doubles_nothing(clerk: Clerk, tmp_pat
     assert again["already_recorded"] == 2, "the last kill comes after the answer"
 
 
+@pytest.mark.long
 def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit: Sit) -> None:
     """A page of each sort passes axe and our own measures, and fits a telephone."""
     columns, first, _ = RESULTS.replace("2024/2025", school_year(now().date())).splitlines()

@@ -60,6 +60,7 @@ def photograph(window: OfficeWindow, name: str) -> None:
         Path(folder, f"{name}.png").write_bytes(base64.b64decode(picture))
 
 
+@pytest.mark.long
 def test_one_clerk_cleans_up_all_that_the_key_did(sit: Sit, clerk: Clerk) -> None:
     sign_marks(clerk, "Физика", 3, 4)
     sign_marks(clerk, "История", 4)

@@ -37,6 +37,7 @@ def open_first_slip(workspace: Path, buttons: list[str]) -> HeldSlip:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_restored_node(tmp_path: Path) -> None:
     person, marks, screens = Newcomer(tmp_path / "home", "en"), [], []
     answers = person.answers | {question: lambda _, text=text: text for question, text in ANSWERS.items()}

@@ -13,7 +13,7 @@ from tests.lives.school import DIPLOMA, MARK, open_school
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", [0, 1])
+@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.long)])
 def test_all_interfaces_agree_after_each_step(tmp_path: Path, seed: int) -> None:
     play(seed, tmp_path)
 

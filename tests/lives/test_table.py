@@ -189,11 +189,11 @@ def tried_rows(school: School, states: Sequence[str]) -> list[Row]:
     ("sort", "part"),
     [
         ("school", "singles"),
-        ("school", "even_pairs"),
+        pytest.param("school", "even_pairs", marks=pytest.mark.long),
         pytest.param("school", "odd_pairs", marks=pytest.mark.long),
         ("institute", "singles"),
         pytest.param("institute", "even_pairs", marks=pytest.mark.long),
-        ("institute", "odd_pairs"),
+        pytest.param("institute", "odd_pairs", marks=pytest.mark.long),
     ],
 )
 def test_every_interface_does_what_the_table_says(tmp_path: Path, sort: str, part: str) -> None:

@@ -96,7 +96,7 @@ def test_every_setting_has_a_group_and_a_deed() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 12))]
+    "seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in (0, *range(2, 12)))]
 )
 def test_after_the_review_the_school_is_as_without_the_thief(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, seed: int

@@ -18,6 +18,7 @@ from tests.support.region import Region, answered
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.long
 def test_a_node_forgets_text_and_data_key(tmp_path: Path) -> None:
     agency = found_agencies(tmp_path)["district"]
     region = Region(agency, agency.node())

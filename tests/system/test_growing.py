@@ -105,6 +105,7 @@ def operators(tmp_path: Path) -> Iterator[list[Operator]]:
         yield [Operator(network, name, NewUser(tmp_path / name), running) for name in AGENCIES]
 
 
+@pytest.mark.long
 def test_a_ledger_grows_from_one_agency_to_four(operators: list[Operator], tmp_path: Path) -> None:
     district, sport, centre, youth = operators
     founding = ("--record-schema", "russia", "--school-title", "School 1")

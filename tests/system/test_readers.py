@@ -27,6 +27,7 @@ from ledger.origin import Place
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
 from ledger.records.slip import slip_key
+from node.records.family.stored_links import Link, link_table
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.release import RELEASE_HEADER
@@ -232,7 +233,8 @@ class Drill:
         everybody = [*self.families, *self.rare]
         with closing(self.agency.node()) as node:
             database, journal = node.stores.database, node.stores.journal
-            openings = dict(database.rows("SELECT key, openings FROM link"))
+            links = link_table(database, node.stores.data_keys).find("TRUE", columns="key")
+            openings = {key: Link.of(*parts).openings for parts, key in links}
             for family in everybody:
                 pupil = family.marks[0].pseudonym
                 least, most = (_hours(visits, "shown") for visits in (family.answered, family.sent))

@@ -62,6 +62,7 @@ def _opened(log: Log) -> PulledLeaves:
     return PulledLeaves(note=sign_checkpoint(checkpoint, log.key("log")), start=0, leaves=(raw,))
 
 
+@pytest.mark.long
 def test_a_thousand_agencies_found_a_ledger_and_a_node_holds_all_logs(tmp_path: Path) -> None:
     """The ids are as short as possible, so a map of all agencies has many items for its bytes."""
     agency = _found(tmp_path)

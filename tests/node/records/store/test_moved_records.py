@@ -74,6 +74,7 @@ def test_after_a_move_each_record_is_judged_where_it_stands_now(net: Net) -> Non
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_moved_record_stays_live_if_the_log_has_the_familys_undo_only_after_it(net: Net) -> None:
     printed = slip_key(bytes(16))
     fields = {"holder": "guardian", "scope": "full", "made_by": "agency", "key": printed.public_key.hex()}
