@@ -32,9 +32,8 @@ def opened_slips(agency: Agency) -> Iterator[OpenedSlip]:
             yield OpenedSlip(parent.seed, seed(pupil))
 
 
-@pytest.mark.parametrize(
-    "is_behind_nginx", [True, pytest.param(False, marks=pytest.mark.long)], ids=["nginx", "one address"]
-)
+@pytest.mark.long  # beside two other tests, the crowd's one process cannot make its TLS handshakes in time
+@pytest.mark.parametrize("is_behind_nginx", [True, False], ids=["nginx", "one address"])
 def test_a_crowd_is_served_and_no_append_fails(tmp_path: Path, nodes: Nodes, is_behind_nginx: bool) -> None:
     agency, numbers = founded(tmp_path)["district"], itertools.count(1000)
     slips = list(itertools.islice(itertools.cycle(list(opened_slips(agency))), PARENTS))

@@ -131,6 +131,7 @@ def test_a_backdated_grant_is_listed_even_among_many(tmp_path: Path, nodes: Node
     plan = ("repair", "--dry-run", *STOLEN, "--dir", district.directory, "--stolen-on")
     say(*plan, today + datetime.timedelta(2), code=output.USAGE)
     follow(say(*plan, today), f"staff revoke {key('district thief').public_key.hex()}")
+    at_rest(nodes)
     assert len(ask(*plan, today)["grants_to_check"]) == GRANTS_SHOWN
     opening = read_entry_file(district.directory / "era.entry").bodies
     assert not report_theft(district.config(), opening, today + datetime.timedelta(2)).grants
