@@ -51,7 +51,7 @@ def fork_by_clone(run: DemoRun, agency: str) -> CausedFork:
             at_node = _record_award(run, agency, f"{run.country.contest} {suffix}")
         run.launch(*others)
         with _running(run, CLONE):  # at the node's address
-            run.wait(lambda: run.status(agency).is_sequencing)
+            run.wait(lambda: run.status(agency).is_sequencing and _reaches_partners(run, agency))
             at_clone = _enrol(run, f"new-{suffix}", f"{agency}-clerk-2")
             wait_until_certified(run, {agency: at_clone["entries"][0]["index"] + 1})
         run.launch(agency)
@@ -131,6 +131,13 @@ def _enrol(run: DemoRun, local_id: str, home: str) -> dict[str, Any]:
     pupil = f"{local_id} {shlex.quote(run.country.newcomer)} --confirm pupil.namesake"
     terms = f"--class 8 --since {today} --how new --notice notice.txt --shown-on {today}"
     return run.pledger(f"enrol {pupil} {terms} --home {home}")
+
+
+def _reaches_partners(run: DemoRun, agency: str) -> bool:
+    """Return whether both partners take a node's changes. If one lacks them, the repair pauses families."""
+    replication = run.status(agency).replication
+    partners = replication.partners if replication else []
+    return bool(partners) and all(one.has_replica and not one.problem for one in partners)
 
 
 def _has_proof(run: DemoRun, agency: str, origin: str) -> bool:
