@@ -35,7 +35,7 @@ class Ballot:
     votes: Mapping[str, str] = field(default_factory=dict)
     """Name of a key that may vote, to its signature line."""
     leavers: Mapping[str, str] = field(default_factory=dict)
-    """The same for an agency that proposes to leave. It has no vote on that."""
+    """Signature lines of the agencies that propose to leave. An agency has no vote on its own leaving."""
 
     @property
     def signers(self) -> set[str]:

@@ -86,7 +86,9 @@ class Keyring:
         """
         if self.missing_keys(card) and card != self._read_for:
             self._read_for = card  # once, because unlocking costs time and memory
-            with suppress(LedgerError):  # the file may have a new passphrase
+            with suppress(
+                LedgerError
+            ):  # the file may have a new passphrase: the refusal below says what to do
                 self.add(self._read_again())
         if missing := self.missing_keys(card):
             raise Conflict(

@@ -23,10 +23,7 @@ from node.directory.rosters import SignedRoster, check_following, load_rosters, 
 from node.directory.running import running_process
 from node.service.agency_files import peer_addresses
 from pledger.errors import Usage
-from pledger.protocol.join_request import (
-    fetch_draft,
-    fetch_votes,
-)
+from pledger.protocol.join_request import fetch_draft, fetch_votes
 from pledger.protocol.messages import Procedure
 from pledger.protocol.procedures import fetch_file
 
@@ -72,7 +69,7 @@ class NextVersion:
 
     newest: Roster
     proposals: Sequence[Ballot]
-    """The one with most votes comes first, and then the lowest hash, so that voters choose the same one."""
+    """Sorted by most votes, then by lowest hash, so that all voters see the same proposal first."""
     own: Ballot | None
     """The proposal that this agency has signed."""
     other_voters: Sequence[str]
@@ -89,8 +86,8 @@ def fetch_next_version(config: Config, silent: Collection[str] = ()) -> NextVers
     notes = [raw for raw, _ in shown]
     drafts = {draft.hash: draft for _, draft in shown if draft}
     ballots = {
-        name: reduce(Ballot.with_votes, notes, Ballot(before=rosters[-1], draft=draft))
-        for name, draft in drafts.items()
+        draft.hash: reduce(Ballot.with_votes, notes, Ballot(before=rosters[-1], draft=draft))
+        for draft in drafts.values()
     }
     own = stored and ballots[stored.draft.hash]
     return NextVersion(
@@ -102,7 +99,10 @@ def fetch_next_version(config: Config, silent: Collection[str] = ()) -> NextVers
 
 
 def _fetch_proposal(rosters: Sequence[Roster]) -> Procedure[tuple[bytes, Roster | None] | None]:
-    """Fetch a node's votes and, if they are genuine, their draft. One that nobody may sign is left out."""
+    """Fetch a node's votes and their draft.
+
+    The votes for an unusable draft are returned without the draft, because their keys have still voted.
+    """
     raw = yield from fetch_votes()
     if raw is None or not _voters_in([raw], rosters[-1]):
         return None

@@ -83,7 +83,7 @@ class Outlook:
 
     @property
     def is_restore_whole(self) -> bool:
-        """Whether a restore would lose and pause nothing. It has to hear every partner."""
+        """Whether a restore would lose and pause nothing. That needs an answer from every partner."""
         return bool(self.replicas) and all(self.replicas.values())
 
     def _keeps_up(self, partner: PartnerReport) -> bool:
